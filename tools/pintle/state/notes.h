@@ -24,7 +24,7 @@
 #define NOTE_GONE_PEER "pintle/gone-peer/" /* that client URL, a comma, and the member's peer URL */
 #define NOTE_REPLACED "pintle/replaced/"   /* the id of a cluster that a restore has given up */
 #define NOTE_BEGAN "pintle/began/"         /* the first revision after a restore */
-#define NOTE_GAVE_UP "pintle/gave-up/" /* a history that a restore has given up (given_up.h) */
+#define NOTE_GAVE_UP "pintle/gave-up/"     /* a history that a restore has given up (given_up.h) */
 
 /* `pintle invite --user NAME` creates a user and a role that are both named NAME, a plus sign, and
  * this many random hexadecimal digits. */

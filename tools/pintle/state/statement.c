@@ -46,9 +46,9 @@ const struct verdict *verdicts_of(struct arena *a, const char *const *texts)
         const char *const *urls = read_line(a, *text, n);
         if (urls != NULL && n[2] >= VERDICT_REPLACED && n[2] <= VERDICT_FINAL) {
             *link = xarena_alloc(a, sizeof(**link));
-            **link = (struct verdict){
-                n[0], n[1], (enum verdict_step)n[2], (int64_t)n[3], (int64_t)n[4], urls[0], urls[1],
-                NULL};
+            **link = (struct verdict){n[0],          n[1],          (enum verdict_step)n[2],
+                                      (int64_t)n[3], (int64_t)n[4], urls[0],
+                                      urls[1],       NULL};
             link = &(*link)->next;
         }
     }
@@ -121,8 +121,14 @@ bool statement_parse(struct arena *a, struct slice text, struct statement *out)
     if (urls == NULL || n[0] == 0 || n[4] > STANDING_SERVING) {
         return false;
     }
-    *out = (struct statement){n[0],    n[1],    n[2], (int64_t)n[3], (enum standing)n[4],
-                              urls[0], urls[1], .notes = statement_notes(a, lines)};
+    *out = (struct statement){n[0],
+                              n[1],
+                              n[2],
+                              (int64_t)n[3],
+                              (enum standing)n[4],
+                              urls[0],
+                              urls[1],
+                              .notes = statement_notes(a, lines)};
     STRINGS_EACH (line, lines) {
         if (str_starts(*line, VERDICT_LINE)) {
             out->verdicts = string_list_with(a, out->verdicts, *line + strlen(VERDICT_LINE));

@@ -195,10 +195,11 @@ static const char *const *find_hosts(struct round *r)
 
 static const char *writes_of(struct arena *a, const struct verdict *v, int64_t old_revision)
 {
-    const char *old = v->shared == 0 ? "may have writes that the other lacks"
-                      : old_revision <= v->shared
-                          ? "has no writes that the other lacks"
-                          : str_printf(a, "alone has its writes after revision %" PRId64, v->shared);
+    const char *old =
+        v->shared == 0 ? "may have writes that the other lacks"
+        : old_revision <= v->shared
+            ? "has no writes that the other lacks"
+            : str_printf(a, "alone has its writes after revision %" PRId64, v->shared);
     const char *new = v->first == 0 ? "since its restore"
                                     : str_printf(a, "from revision %" PRId64 " on", v->first);
     return str_printf(a, "Cluster %" PRIx64 " %s. Cluster %" PRIx64 " alone has its writes %s.",
@@ -218,7 +219,8 @@ static void report_choice(struct round *r, const struct verdict *v, int64_t old_
     round_report(r, (struct round_fault){kind, title, fix, v->cluster_id == r->record.cluster_id});
 }
 
-static void report_other(struct round *r, const struct statement *own, const struct statement *other)
+static void report_other(struct round *r, const struct statement *own,
+                         const struct statement *other)
 {
     struct arena *a = r->arena;
     if (statement_gives_up(a, own, other) ||

@@ -156,8 +156,8 @@ static void carry_out(struct host *h, struct restore *r)
     restore_claim_port(h, r);
     r->data = host_read_data(h);
     struct draft_edits edits = {.gone = restore_old_urls(h, r),
-                                      .notes = r->is_copy ? NULL : notes_of_given_up(h, r),
-                                      .is_copy = r->is_copy};
+                                .notes = r->is_copy ? NULL : notes_of_given_up(h, r),
+                                .is_copy = r->is_copy};
     const char *const *ancestors =
         notes_of(a, auth_names(engine_auth(d->engine), a).roles, NOTE_RESTORED_FROM);
 

@@ -42,7 +42,8 @@ void restore_add_members(struct host *h, struct restore *r, const struct known_m
 const char *const *restore_old_urls(struct host *h, const struct restore *r);
 void restore_print_old(struct host *h, struct restore *r);
 /* Returns the notes by which the cluster `next` tells the old ones that it has replaced them. */
-const char *const *restore_succeed(struct host *h, const struct restore *r, struct host_record *next);
+const char *const *restore_succeed(struct host *h, const struct restore *r,
+                                   struct host_record *next);
 /* With --apply, the command listens at the host's client port from before it checks the old members
  * until its member starts. Of two commands that run at once, at least one then finds the other. */
 void restore_claim_port(struct host *h, struct restore *r);

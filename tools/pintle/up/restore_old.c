@@ -67,22 +67,26 @@ void restore_print_old(struct host *h, struct restore *r)
 {
     const struct verdict *v = add_successor(h, r);
     if (v != NULL) {
-        printf("  This overrules the restore of cluster %" PRIx64 " at %s, whose writes are lost.\n",
+        printf("  This overrules the restore of cluster %" PRIx64
+               " at %s, whose writes are lost.\n",
                v->successor_id, v->client_url);
     }
     const char *urls = str_join(h->arena, restore_old_urls(h, r), ", ");
     if (r->old != NULL && r->has_new_cas) {
-        printf("  Warning: the old members have other CAs, and cannot be told of this. If a majority "
-               "of them returns, it serves the old data. `pintlectl status` keeps asking: %s\n",
-               urls);
+        printf(
+            "  Warning: the old members have other CAs, and cannot be told of this. If a majority "
+            "of them returns, it serves the old data. `pintlectl status` keeps asking: %s\n",
+            urls);
     } else if (r->old != NULL) {
-        printf("  The old members refuse clients once they reach this cluster, even a majority that "
-               "was only cut off. They keep their data: %s\n",
-               urls);
+        printf(
+            "  The old members refuse clients once they reach this cluster, even a majority that "
+            "was only cut off. They keep their data: %s\n",
+            urls);
     }
 }
 
-const char *const *restore_succeed(struct host *h, const struct restore *r, struct host_record *next)
+const char *const *restore_succeed(struct host *h, const struct restore *r,
+                                   struct host_record *next)
 {
     struct arena *a = h->arena;
     if (r->is_copy) {
@@ -97,7 +101,8 @@ const char *const *restore_succeed(struct host *h, const struct restore *r, stru
         }
     }
     LINKED_EACH (v, verdicts_of(a, h->record.verdicts)) {
-        notes = string_list_with(a, notes, str_printf(a, NOTE_REPLACED "%" PRIx64, v->successor_id));
+        notes =
+            string_list_with(a, notes, str_printf(a, NOTE_REPLACED "%" PRIx64, v->successor_id));
     }
     /* This verdict takes effect only if the host runs another cluster again, as when the operator
      * puts the earlier store back. The record must have it before the stores are swapped. */
@@ -140,12 +145,13 @@ void restore_refuse_unless_gone(struct host *h, struct restore *r)
     }
     const struct restore_obstacles found = restore_obstacles_of(h->arena, r->old, gone);
     if (found.answering != NULL) {
-        host_fail(h,
-                  "nothing was changed, because old members still answer: %s. Stop them, with "
-                  "`sudo systemctl stop pintle` on their hosts, and name them with --gone. Run this "
-                  "command on one host only. If another program has taken such an address, also "
-                  "give --gone its URL.",
-                  str_join(h->arena, found.answering, ", "));
+        host_fail(
+            h,
+            "nothing was changed, because old members still answer: %s. Stop them, with "
+            "`sudo systemctl stop pintle` on their hosts, and name them with --gone. Run this "
+            "command on one host only. If another program has taken such an address, also "
+            "give --gone its URL.",
+            str_join(h->arena, found.answering, ", "));
     }
     if (found.unnamed != NULL) {
         host_fail(h,

@@ -52,7 +52,8 @@ static void test_what_a_member_concludes(void **state)
         {"undone", SERVING("a") VERDICT("a", "b", "1"), SERVING("a") VERDICT("0", "b", "2"), 0},
         {"a peer that missed that", SERVING("a") VERDICT("0", "b", "2"),
          SERVING("a") VERDICT("a", "b", "1"), 0},
-        {"undone, but it runs", SERVING("a") VERDICT("0", "b", "2"), SERVING("b") REPLACED("a"), 0xb},
+        {"undone, but it runs", SERVING("a") VERDICT("0", "b", "2"), SERVING("b") REPLACED("a"),
+         0xb},
         {"another restore is undone", SERVING("a") VERDICT("a", "c", "1"),
          SERVING("a") VERDICT("0", "b", "2"), 0xc},
     };
@@ -88,8 +89,12 @@ static void test_a_sole_member_is_a_stray_unless_its_restore_gave_the_callers_up
 static void test_malformed_statements_are_refused(void **state)
 {
     (void)state;
-    static const char *const texts[] = {"", "404 page not found\n", MEMBER("a", "3"),
-                                        "0 1 2 9 2 c p", "a 1 2 9 2 c", "a 1 2 9 2 c\tc p"};
+    static const char *const texts[] = {"",
+                                        "404 page not found\n",
+                                        MEMBER("a", "3"),
+                                        "0 1 2 9 2 c p",
+                                        "a 1 2 9 2 c",
+                                        "a 1 2 9 2 c\tc p"};
     struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         struct statement s;
