@@ -4,6 +4,7 @@ import unittest
 
 from case import Case
 from fixtures import PINTLE, Member, wait_for
+from fixtures.bucket import KEY_ID, SECRET, S3Server
 from fixtures.process import Process
 from fixtures.up import clean_environment, run
 from seeded.machines import settings_of
@@ -103,6 +104,23 @@ class Access(Case):
         c.ctl("user", "add", "bob:again")
         a.up("--join", c.invite())
         c.ctl("--user=bob:again", "user", "get", "bob")
+
+    def test_a_blank_host_takes_the_newest_from_the_end_of_a_bucket(self):
+        bucket = self.enterContext(S3Server())
+        a, b = (self.hosts.add(name) for name in "ab")
+        a.environment = b.environment = {"AWS_ACCESS_KEY_ID": KEY_ID,
+                                         "AWS_SECRET_ACCESS_KEY": SECRET}
+        self.grant(a.up("--snapshot-url", bucket.url("store"), "--snapshot-unencrypted"))
+        words = "--invitation", a.invite(), "--gone=a"
+        good = self.put(a, "good")
+        self.put(a, "mistake")
+        self.withdraw(a)
+        expected, last = rights(a), self.put(a, "last")
+        wait_for(lambda: f"Restore revision {last} " in b.run("restore", *words, status=None),
+                 "the upload", pause_max_s=0.5)
+        a.stop()
+        b.launch("restore", *words, f"--to-revision={good}", "--apply").wait_ready()
+        self.assertEqual((self.keys(b), rights(b)), (["good"], expected))
 
     def test_an_old_copy_of_the_store_revives_nothing(self):
         a, = self.cluster("a")

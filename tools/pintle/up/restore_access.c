@@ -52,9 +52,11 @@ static void become(struct host *h, struct restore *r, const struct access_editor
 static void revoke_invited(struct host *h, struct restore *r, const struct access_editor *e)
 {
     STRINGS_EACH (user, host_record_append(h->arena, h->record.revoked, r->invitation.revoked)) {
+        const char *fact = str_printf(h->arena, "user %s", *user);
         if (notes_is_invited(*user) &&
-            auth_password_mark(engine_auth(r->draft.engine), *user) != 0) {
-            access_withdraw(e, str_printf(h->arena, "user %s", *user));
+            (access_has(&r->backup_access, fact) ||
+             auth_password_mark(engine_auth(r->draft.engine), *user) != 0)) {
+            access_withdraw(e, fact);
             access_grant(e, str_printf(h->arena, "role %s", *user));
         }
     }
