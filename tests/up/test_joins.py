@@ -120,7 +120,7 @@ class Joins(Case):
         self.assertNotEqual(copy.record()["client-ca"], a.record()["client-ca"])
         notes = copy.ctl("role", "list")
         self.assertNotRegex(notes, f"pintle/(gone|gave-up|restored-from)/|{self.history(a)}")
-        self.assertFalse([role for role in roles if role.startswith("pintle/ca/") and role in notes])
+        self.assertFalse([r for r in roles if r.startswith("pintle/ca/") and r in notes])
         self.refuses(b, "is serving", "up", "--join", copy.invite(), "--discard", self.history(a))
         self.put(a, "later")
 
