@@ -56,6 +56,7 @@ static void add_alarm(struct status_facts *status, const char *text)
     if (strstr(text, "NOSPACE") != NULL) {
         status->has_disks_alarm |= id == SPACE_ALARM_ID;
         status->has_quota_alarm |= id != SPACE_ALARM_ID;
+        status->quota_id = id != SPACE_ALARM_ID ? id : status->quota_id;
     } else if (strstr(text, "CORRUPT") != NULL) {
         status->has_corrupt_alarm = true;
         status->corrupt_id = id;

@@ -41,6 +41,7 @@ struct status_facts {
     /* The remaining fields are parsed from the answer's `errors`. */
     enum unfit unfit;
     bool has_quota_alarm, has_disks_alarm, has_corrupt_alarm, is_in_other_cluster;
+    uint64_t quota_id;    /* the member that the quota's alarm names; 0: none */
     uint64_t corrupt_id;  /* the member that the CORRUPT alarm names; 0: none */
     uint64_t stuck_lease; /* an expired lease whose keys cannot be deleted; 0: none */
     char repairs[FACTS_REPAIRS_BYTES];

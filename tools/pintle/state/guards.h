@@ -14,4 +14,7 @@ extern const struct guard guard_succession;
 
 extern const struct guard guard_access;
 
+extern const struct guard guard_settings;
+extern const struct guard guard_alarms;
+
 #endif

@@ -19,6 +19,7 @@
 #include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
+#include "tools/pintle/state/shared.h"
 
 #define LOOK_MS 1000
 #define KEYS_LOOK_S 60        /* how often the certificate files are checked */
@@ -30,6 +31,10 @@ static const struct guard *const guards[] = {
     &guard_succession,
 
     &guard_access,
+
+    &guard_settings,
+
+    &guard_alarms,
 };
 
 struct keeper {
@@ -98,6 +103,7 @@ static void renew_if_due(struct keeper *k, struct arena *a)
      * forward or a tunnel. */
     const char *const *further =
         string_list_union(a, k->record.tls_sans, STRINGS("localhost", "127.0.0.1", "::1"));
+    further = string_list_union(a, further, shared_names_of(a, shared_newest(k->record.shared)));
     const struct member_names names = {c->name, hosts_of(a, c->advertise_client, further),
                                        hosts_of(a, c->advertise_peer, NULL)};
     struct err_ctx ec = {{0}};
@@ -205,6 +211,9 @@ static void run_round(struct keeper *k, bool is_running)
     }
     export_gauges(k, r.gauges);
     admit(k, &r);
+    /* A change of the settings may bring new names for the certificate. */
+    k->has_keys &= str_eq(str_or(shared_newest(k->record.shared), ""),
+                          str_or(shared_newest(r.record.shared), ""));
     keep(k, &r.record);
     save(k, r.arena);
     renew_if_due(k, r.arena);

@@ -26,6 +26,10 @@
 #define NOTE_BEGAN "pintle/began/"         /* the first revision after a restore */
 #define NOTE_GAVE_UP "pintle/gave-up/"     /* a history that a restore has given up (given_up.h) */
 
+#define NOTE_SETTINGS "pintle/settings/" /* the shared settings (shared.h) */
+/* A member's id and the settings that it runs with, while the cluster has no NOTE_SETTINGS. */
+#define NOTE_SETTINGS_OF "pintle/settings-of/"
+
 /* `pintle invite --user NAME` creates a user and a role that are both named NAME, a plus sign, and
  * this many random hexadecimal digits. */
 #define INVITATION_ID_DIGITS 8u

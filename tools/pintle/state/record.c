@@ -28,6 +28,7 @@ static const struct field {
     {"history", FIELD_LIST, AT(histories)},
     {"verdict", FIELD_LIST, AT(verdicts)},
     {"setting", FIELD_LIST, AT(settings)},
+    {"shared", FIELD_LIST, AT(shared)},
     {"tls-san", FIELD_LIST, AT(tls_sans)},
     {"revoked", FIELD_LIST, AT(revoked)},
     {"former-ca", FIELD_LIST, AT(cas.former)},

@@ -21,7 +21,7 @@ static const struct command {
      "[flags]",
      "Makes this host a member of a store with TLS, authentication, compression, compaction and\n"
      "backups. It starts a new cluster, or joins one. On a member, it applies the flags that you\n"
-     "give, and keeps the other choices. It never deletes data.\n"
+     "give, and takes the cluster's shared settings. It never deletes data.\n"
      "As root on a host with systemd, it starts the service. Otherwise, or with a\n--data-dir "
      "below /home, /root or /tmp, it runs in the "
      "foreground.\n\n"

@@ -119,6 +119,7 @@ static void edit(struct host *h, struct draft *d, const struct draft_edits *edit
     replace_notes(
         h, d, NOTE_CA,
         STRINGS(keys_fingerprint(h->arena, &h->cas), keys_old_fingerprint(h->arena, &h->cas)));
+    replace_notes(h, d, NOTE_SETTINGS, h->shared);
     replace_notes(h, d, NOTE_GONE, edits->gone);
     if (d->history != NULL && !edits->is_copy) {
         add_role(h, d, NOTE_RESTORED_FROM, d->history);

@@ -315,6 +315,7 @@ void host_write_state(struct host *h)
     struct host_record old;
     host_check(h, host_record_load(a, h->state_dir, &old, &h->ec));
     h->record.cas = h->cas;
+    h->record.shared = h->shared;
     if (flag(&h->flags, OPT_TLS_SAN)->changed) {
         h->record.tls_sans = flag(&h->flags, OPT_TLS_SAN)->list;
     }

@@ -15,7 +15,7 @@
 
 #include "api/client/client.h"
 #include "recovery/migrate/swap.h"
-#include "tools/pintle/flags.h"
+#include "tools/pintle/state/shared.h"
 #include "tools/pintle/up/decide.h"
 #include "tools/pintle/up/flags.def"
 
@@ -40,6 +40,7 @@ struct host {
     const char *const *settings; /* those that host_write_state will write */
     /* The member's or the cluster's settings before this command's flags; NULL for a new cluster. */
     const char *const *inherited;
+    const char *const *shared; /* host_write_state puts this into the record (record.h) */
     const char *const *overrides;
     bool has_overrides; /* their file has a line that is no comment */
 
@@ -140,9 +141,23 @@ void host_set_name(struct host *h, const char *name);
 /* Fail if the server would refuse the settings, or could not listen at a new address, or if they
  * would begin plain backups in a bucket without --snapshot-unencrypted. */
 void host_check_settings(struct host *h);
+/* The part of that which looks at no port, since a restore may already hold its own. */
+void host_check_values(struct host *h);
 /* Whether host_write_state would change the settings, the CAs or the names of --tls-san. */
 bool host_has_changes(struct host *h);
 void host_print_choices(struct host *h);
+
+/* --- shared.c --- */
+
+/* For `up` on a member or a founder: compute h->settings and h->shared from the newest note that
+ * can be found without waiting, and from the flags. Fail if a member's store does not fit the quota.
+ * Returns the URL of a voter that has a quorum and lacks h->shared, or NULL. */
+const char *host_choose_shared(struct host *h, bool founds);
+/* For a join: set h->shared, and return the settings of the cluster. */
+const char *const *host_take_shared(struct host *h, const struct target *cluster,
+                                    const struct host_record *invitation);
+/* Fail if the store of the cluster does not fit the quota with which this host would join. */
+void host_check_joining_quota(struct host *h, const struct target *cluster);
 
 /* --- address.c --- */
 

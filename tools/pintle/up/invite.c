@@ -87,6 +87,8 @@ static void invite_hosts(struct host *h)
                                            .members = cluster.members,
                                            .revoked = h->record.revoked,
                                            .settings = host_shared_settings(h),
+                                           .shared =
+                                               notes_of(h->arena, cluster.roles, NOTE_SETTINGS),
                                            .cas = h->cas};
     const char *text = host_record_text(h->arena, &invitation);
     if (out[0] == '\0') {

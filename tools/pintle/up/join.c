@@ -196,7 +196,7 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
     j->target = ask_target(h, urls);
     host_follow_notes(h, notes_of(h->arena, j->target.roles, NOTE_CA));
     const char *address = choose_address(h, &j->target);
-    host_choose_settings(h, j->invitation.settings, address);
+    host_choose_settings(h, host_take_shared(h, &j->target, &j->invitation), address);
     const struct join_facts facts = {.target = &j->target,
                                      .data = j->data,
                                      .name = host_setting(h, OPT_NAME),
@@ -207,12 +207,12 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
     j->plan = make_plan(h, j, facts);
     refuse_unless_allowed(h, j);
     if (j->plan.verdict == JOIN_STAY && h->saved != NULL) {
-        /* A host that is a member already keeps its saved settings, because the invitation's may be
-         * older. */
+        /* A host that is a member already keeps its saved settings. */
         host_choose_settings(h, NULL, address);
     }
     host_set_name(h, j->plan.name);
     host_check_settings(h);
+    host_check_joining_quota(h, &j->target);
 }
 
 /* --- changing the cluster. These leave an error's cause in h->ec, and the caller retries. --- */

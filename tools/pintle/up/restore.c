@@ -202,10 +202,12 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
             restore_add_old(h, r, "", *url);
         }
     }
+    restore_choose_shared(h, r);
     refuse_unless_it_fits(h, r);
     printf("Plan:\n  Restore revision %" PRId64 " of history %s, from %s.\n  %s\n",
            engine_revision(d->engine), str_or(d->history, "unknown"), d->source, loss);
     print_consequences(h, r);
+    restore_print_shared(h);
     restore_print_users(h, r);
     if (restore_revision(known_revision(h, r), now_us()) ==
         restore_revision(known_revision(h, r), 0)) {

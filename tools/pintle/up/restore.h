@@ -57,6 +57,12 @@ void restore_refuse_unless_gone(struct host *h, struct restore *r);
 struct access restore_find_newest(struct host *h, const struct restore *r,
                                   const struct access *backup, const struct access *memory);
 
+/* --- shared.c --- */
+
+/* Compute h->settings and h->shared from the newest note of the draft, the host and the invitation. */
+void restore_choose_shared(struct host *h, const struct restore *r);
+void restore_print_shared(struct host *h);
+
 /* --- restore_access.c --- */
 
 /* Gives the draft the newest users, roles and notes. With --backup-access, or from a snapshot that

@@ -2,6 +2,7 @@
 #include "base/url.h"
 #include "recovery/backup/archive.h"
 #include "tools/pintle/own_address.h"
+#include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
 #include "tools/pintle/up/draft.h"
 
@@ -120,7 +121,7 @@ void host_announce_address(struct host *h, const struct target *cluster, uint64_
                     "cannot change this member's address"));
 }
 
-static void start(struct host *h)
+static void start(struct host *h, const char *voter_url)
 {
     const struct known_member *self = host_record_find(h->record.members, h->record.member_id);
     if (self != NULL && self->name[0] != '\0' && flag(&h->flags, OPT_NAME)->changed &&
@@ -139,6 +140,12 @@ static void start(struct host *h)
         host_has_changes(h)) {
         const struct target cluster = ask_own_cluster(h);
         host_announce_address(h, &cluster, h->record.member_id);
+    }
+    if (voter_url != NULL) {
+        /* The next host's command then finds the note at once. After a failure, this member adds it
+         * from its record. */
+        (void)!ask_set_note(h, &(struct target){.url = voter_url}, NOTE_SETTINGS, h->shared[0],
+                            true);
     }
     if (host_has_changes(h)) {
         host_stop(h);
@@ -162,6 +169,12 @@ static bool check_flags(struct host *h)
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD)) {
         if (!joins && flag(&h->flags, *key)->changed) {
             host_fail(h, "--%s needs --join", (*key)->name);
+        }
+    }
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_SHARE_SETTINGS, OPT_SHARED_TLS_SAN)) {
+        if (joins && flag(&h->flags, *key)->changed) {
+            host_fail(h, "a join changes no setting of the cluster. Give --%s afterwards.",
+                      (*key)->name);
         }
     }
     return n_ca_flags > 0;
@@ -189,11 +202,12 @@ void up_run(struct host *h)
     if (verdict == UP_FOUND && changes_cas) {
         host_fail(h, "this host is no member, so it has no CAs to replace");
     }
-    host_check_settings(h);
     host_choose_cas(h, NULL);
+    const char *voter_url = host_choose_shared(h, verdict == UP_FOUND);
+    host_check_settings(h);
     if (verdict == UP_FOUND) {
         found(h, &facts.data);
     } else {
-        start(h);
+        start(h, voter_url);
     }
 }
