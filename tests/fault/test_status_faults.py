@@ -271,6 +271,7 @@ class OnHosts(Case):
         self.log_in(a)
         self.join(*self.wait_fault("former-member", b.url)["commands"], b, a)
         self.run_printed(self.wait_fault("former-member", c.url)["fix"].split("`")[1])
+        c.stop()
 
     @causes("former-member")
     def test_a_member_that_returns_after_a_restore_with_new_cas(self):

@@ -9,6 +9,7 @@ from case import Case
 from fixtures import PINTLE, wait_for
 from fixtures.process import Process
 from fixtures.up import FOREGROUND, clean_environment, run
+from seeded.machines import settings_of
 
 REFUSES = "this member refuses clients"
 
@@ -22,7 +23,7 @@ def curl(host, path, *words):
 
 class OneCluster(Case):
     def stopped(self, names):
-        hosts = self.cluster(names)
+        hosts = self.hosts.cluster(names)
         self.last = self.put(hosts[0], "old")
         self.invitation = hosts[0].invite()
         for host in hosts:
@@ -129,6 +130,21 @@ class OneCluster(Case):
             self.assertIn("Neither has given the other up", self.fault(host, "two-clusters")["fix"])
             self.put(host, host.name)
         self.refuses(self.hosts.add("d"), "two clusters answer", "up", "--join", self.invitation)
+
+    def test_a_host_that_pintleutl_has_restored_alone_refuses_clients(self):
+        a, b, _ = self.hosts.cluster("abc")
+        self.put(a, "old")
+        snapshot = self.hosts.root / "saved.db"
+        a.ctl("snapshot", "save", snapshot)
+        a.stop()
+        shutil.rmtree(a.data_dir)
+        run([f"{PINTLE}utl", "snapshot", "restore", snapshot, f"--data-dir={a.data_dir}",
+             "--name=a", f"--initial-cluster=a={a.peer_url}",
+             f"--initial-advertise-peer-urls={a.peer_url}"])
+        a.process = Process([PINTLE], a.log_path, env=clean_environment() | settings_of(a))
+        self.assert_refuses(a)
+        self.assertIn("another running cluster lists it", a.said())
+        self.put(b, "new")
 
 
 if __name__ == "__main__":

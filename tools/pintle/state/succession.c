@@ -21,10 +21,11 @@
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/state/statement.h"
 
-#define ASK_MS 1000u     /* how long a start waits for a silent host */
-#define ASK_NEW_MS 3000u /* the same at the first start after a restore */
-#define PAUSE_MS 3000u   /* between two requests to one host */
-#define HEARD_MS 10000u  /* how long another cluster counts as running after its last statement */
+#define ASK_MS 1000u         /* how long a start waits for a silent host */
+#define ASK_NEW_MS 3000u     /* the same at the first start after a restore */
+#define PAUSE_MS 3000u       /* between two requests to one host */
+#define PAUSE_PEER_MS 30000u /* the same for a peer that has answered, and tells any news itself */
+#define HEARD_MS 10000u /* how long another cluster counts as running after its last statement */
 #define WAIT_STEP_MS 2
 #define OTHERS_MAX 8u /* further clusters are judged, but not reported */
 #define JOIN "`ssh MEMBER sudo pintle invite | sudo pintle up --join -`"
@@ -43,7 +44,8 @@ static struct {
 struct question {
     const struct peer_tls *tls;
     char *url; /* owned */
-    uint64_t timeout_ms;
+    uint64_t timeout_ms, cluster_id, began_ms;
+    bool has_found_peer; /* valid once is_done */
     pthread_t thread;
     _Atomic bool is_done;
     struct question *next;
@@ -53,7 +55,6 @@ struct succession {
     bool has_begun;
     enum standing standing;
     struct question *questions; /* owned */
-    uint64_t ask_at_ms;
     size_t n_verdicts_told;
 };
 
@@ -131,6 +132,9 @@ static void *ask(void *arg)
     struct arena *a = xarena_create(0);
     struct bytes answer = {0};
     if (remote_post(q->tls, q->url, SUCCESSION_PATH, own_text(a), q->timeout_ms, &answer)) {
+        struct statement other;
+        q->has_found_peer =
+            statement_parse(a, bytes_slice(&answer), &other) && other.cluster_id == q->cluster_id;
         (void)hear(a, bytes_slice(&answer)); /* the next round acts on it */
     }
     bytes_deinit(&answer);
@@ -139,31 +143,52 @@ static void *ask(void *arg)
     return NULL;
 }
 
-/* Frees the questions that have ended, or waits for all of them. Returns whether none is left. */
-static bool collect(struct succession *s, bool waits)
+static bool is_asking(const struct succession *s)
 {
+    bool is_open = false;
+    LINKED_EACH (q, s->questions) {
+        is_open |= !q->is_done;
+    }
+    return is_open;
+}
+
+static void forget(struct question **link)
+{
+    struct question *q = *link;
+    pthread_join(q->thread, NULL);
+    *link = q->next;
+    free(q->url);
+    free(q);
+}
+
+/* A question stays in the list until its host is to be asked again. `has_news` asks all at once. */
+static void ask_all(struct succession *s, const struct round *r, const char *const *urls,
+                    bool has_news)
+{
+    uint64_t now_ms = clock_now_ms(clock_real());
+    const char *const *asked = NULL;
     for (struct question **link = &s->questions, *q; (q = *link) != NULL;) {
-        if (waits || q->is_done) {
-            pthread_join(q->thread, NULL);
-            *link = q->next;
-            free(q->url);
-            free(q);
+        bool is_done = q->is_done;
+        bool rests = is_done && q->has_found_peer && r->admits == ADMIT_ALL;
+        if (is_done && (has_news || now_ms >= q->began_ms + (rests ? PAUSE_PEER_MS : PAUSE_MS))) {
+            forget(link);
         } else {
+            asked = string_list_with(r->arena, asked, q->url);
             link = &q->next;
         }
     }
-    return s->questions == NULL;
-}
-
-static void ask_all(struct succession *s, const struct round *r, const char *const *urls)
-{
     STRINGS_EACH (url, urls) {
-        struct question *q = xalloc(sizeof(*q));
-        *q = (struct question){&r->config->dial, xstrdup(*url),
-                               s->standing == STANDING_NEW ? ASK_NEW_MS : ASK_MS,
-                               .next = s->questions};
-        s->questions = q;
-        thread_start(&q->thread, "statement", ask, q);
+        if (has_news || !str_in(*url, asked)) {
+            struct question *q = xalloc(sizeof(*q));
+            *q = (struct question){.tls = &r->config->dial,
+                                   .url = xstrdup(*url),
+                                   .timeout_ms = s->standing == STANDING_NEW ? ASK_NEW_MS : ASK_MS,
+                                   .cluster_id = r->record.cluster_id,
+                                   .began_ms = now_ms,
+                                   .next = s->questions};
+            s->questions = q;
+            thread_start(&q->thread, "statement", ask, q);
+        }
     }
 }
 
@@ -294,7 +319,7 @@ static void check(void *state, struct round *r)
         s->standing = STANDING_NEW;
     }
     while (r->is_current && s->standing != STANDING_SERVING && !heard.has_serving_peer &&
-           !collect(s, false)) {
+           is_asking(s)) {
         (void)poll(NULL, 0, WAIT_STEP_MS);
     }
 
@@ -317,19 +342,18 @@ static void check(void *state, struct round *r)
     pthread_mutex_unlock(&heard.lock);
 
     const char *const *urls = find_hosts(r);
-    uint64_t now_ms = clock_now_ms(clock_real());
-    size_t n_verdicts = string_list_count(record->verdicts);
-    bool is_due = collect(s, false) && now_ms >= s->ask_at_ms;
-    if ((is_first || r->is_running) && (is_due || n_verdicts != s->n_verdicts_told)) {
-        s->ask_at_ms = now_ms + PAUSE_MS;
-        s->n_verdicts_told = n_verdicts;
-        ask_all(s, r, urls);
+    if (is_first || r->is_running) {
+        ask_all(s, r, urls, string_list_count(record->verdicts) != s->n_verdicts_told);
+        s->n_verdicts_told = string_list_count(record->verdicts);
     }
 }
 
 static void end(void *state)
 {
-    (void)collect(state, true);
+    struct succession *s = state;
+    while (s->questions != NULL) {
+        forget(&s->questions);
+    }
     replace(&heard.own, NULL);
     for (struct other *o = heard.others; o < heard.others + OTHERS_MAX; o++) {
         replace(&o->text, NULL);

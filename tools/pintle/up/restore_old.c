@@ -26,7 +26,7 @@ static void add_member(struct host *h, struct restore *r, const char *name, cons
                        const char *peer_url)
 {
     restore_add_old(h, r, name, client_url);
-    if (str_in(client_url, restore_old_urls(h, r)) && peer_url[0] != '\0') {
+    if (!r->has_new_cas && str_in(client_url, restore_old_urls(h, r)) && peer_url[0] != '\0') {
         const char *note = str_printf(h->arena, NOTE_GONE_PEER "%s,%s", client_url, peer_url);
         r->peer_notes = string_list_union(h->arena, r->peer_notes, STRINGS(note));
     }
