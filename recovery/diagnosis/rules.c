@@ -421,6 +421,10 @@ static void check_clients(struct judge *j, const struct member_view *m)
             is_new &=
                 other->clients == NULL || !client_facts_has(other->clients, c->user, c->until_s);
         }
+        for (size_t k = 0; k < m->metrics->n_faults; k++) { /* the member may name it already */
+            is_new &= !str_starts(m->metrics->faults[k].title,
+                                  TEXT("The certificate of the application %s ", c->user));
+        }
         if (is_new) {
             FAULT("client-certificate", STORE_WARN,
                   TEXT("The certificate of the client %s%s%s %s", ESCAPED(c->user),

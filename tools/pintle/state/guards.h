@@ -16,5 +16,7 @@ extern const struct guard guard_access;
 
 extern const struct guard guard_settings;
 extern const struct guard guard_alarms;
+extern const struct guard guard_custody;
+extern const struct guard guard_applications;
 
 #endif

@@ -10,16 +10,19 @@
 #include <unistd.h>
 
 #include "api/tls/pki.h"
+#include "base/files.h"
 #include "base/linked.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 #include "base/thread.h"
 #include "base/url.h"
 #include "engine/history_name.h"
+#include "tools/pintle/state/erase.h"
 #include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/state/shared.h"
+#include "tools/pintle/tls.h"
 
 #define LOOK_MS 1000
 #define KEYS_LOOK_S 60        /* how often the certificate files are checked */
@@ -35,12 +38,17 @@ static const struct guard *const guards[] = {
     &guard_settings,
 
     &guard_alarms,
+
+    &guard_custody,
+
+    &guard_applications,
 };
 
 struct keeper {
     struct config *config;
     const char *dir;
-    struct member *member; /* NULL before keeper_start */
+    const struct server_tls *tls; /* open from keeper_start on */
+    struct member *member;        /* NULL before keeper_start */
     struct metrics *metrics;
     pthread_t thread;
     int wake_fd;
@@ -61,8 +69,7 @@ struct keeper {
     void *states[ARRAY_LEN(guards)]; /* owned */
     struct arena *round_arena;       /* owned; that of the last round, which holds `gauges` */
     const struct round_gauge *gauges;
-    bool is_saved; /* the record's file holds `text` */
-    bool has_keys; /* this process has written the TLS files */
+    bool has_keys; /* this process has written the TLS files, from the present CAs */
     int64_t keys_looked_s, complained_s;
 };
 
@@ -118,8 +125,7 @@ static void renew_if_due(struct keeper *k, struct arena *a)
 
 /* --- the record --- */
 
-/* Makes `record` the keeper's current one, by copying it into a new arena. If it has changed, it is
- * marked as unsaved, and the next call of save writes it. */
+/* Makes `record` the keeper's current one, by copying it into a new arena. */
 static void keep(struct keeper *k, const struct host_record *record)
 {
     struct arena *next = xarena_create(0);
@@ -128,7 +134,6 @@ static void keep(struct keeper *k, const struct host_record *record)
     if (k->text != NULL && str_eq(text, k->text)) {
         arena_destroy(&next);
     } else if (host_record_parse(next, slice_str(text), &k->record, &ec) == OK) {
-        k->is_saved = false;
         arena_destroy(&k->arena);
         k->arena = next;
         k->text = text;
@@ -138,13 +143,29 @@ static void keep(struct keeper *k, const struct host_record *record)
     }
 }
 
+/* This compares the file each time, so one that was deleted or changed is written again. */
 static void save(struct keeper *k, struct arena *a)
 {
     struct err_ctx ec = {{0}};
-    k->is_saved = k->is_saved || host_record_save(a, k->dir, &k->record, &ec) == OK;
-    if (!k->is_saved) {
+    if (!file_holds(path_join(a, k->dir, STATE_RECORD), slice_str(k->text)) &&
+        host_record_save(a, k->dir, &k->record, &ec) != OK) {
         complain(k, "cannot record the peers of this member", &ec);
     }
+}
+
+/* Returns whether the host has no keys any more. */
+static bool erase(struct arena *a, const struct config *c, struct host_record *record)
+{
+    const char *dir = flag_text(&c->flags, OPT_STATE_DIR);
+    struct err_ctx ec = {{0}};
+    if (erase_keys_if_removed(a, dir, record, &ec) != OK) {
+        log_error(c->log, "this host was removed, but still has the keys of the CAs",
+                  F_STR("error", ec.text),
+                  F_STR("next-step", "erase the state directory, or replace the CAs"));
+        return false;
+    }
+    log_warn(c->log, "this host was removed, and has erased its keys", F_STR("state-dir", dir));
+    return true;
 }
 
 /* --- rounds --- */
@@ -192,6 +213,25 @@ static void admit(struct keeper *k, const struct round *r)
     }
 }
 
+/* Once the old CAs are dropped, this also ends the connections that were made with them. Each round
+ * does so, because a handshake may have begun before the files changed. */
+static struct tls_connection *take_connections(struct keeper *k, struct arena *a)
+{
+    struct tls *const listeners[] = {k->tls->client, k->tls->metrics, k->tls->peer};
+    bool has_old = keys_are_being_replaced(&k->record.cas);
+    struct tls_connection *all = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(listeners); i++) {
+        struct tls_clients *clients = listeners[i] != NULL ? tls_clients_of(listeners[i]) : NULL;
+        const struct authority *ca =
+            listeners[i] == k->tls->peer ? &k->record.cas.peer : &k->record.cas.client;
+        if (clients != NULL && !clients->is_watched) { /* the first round, before any connection */
+            tls_clients_watch(clients, has_old ? ca->certificate : NULL);
+        }
+        all = clients != NULL ? tls_clients_take(clients, a, !has_old, all) : all;
+    }
+    return all;
+}
+
 static void run_round(struct keeper *k, bool is_running)
 {
     struct round r = {.arena = xarena_create(0),
@@ -206,6 +246,7 @@ static void run_round(struct keeper *k, bool is_running)
     /* This follows the reading of `serves`, so that the names of a current round are current. */
     r.has_new_names = read_names(k);
     r.names = k->names;
+    r.connections = take_connections(k, r.arena);
     for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
         guards[i]->check(k->states[i], &r);
     }
@@ -214,6 +255,8 @@ static void run_round(struct keeper *k, bool is_running)
     /* A change of the settings may bring new names for the certificate. */
     k->has_keys &= str_eq(str_or(shared_newest(k->record.shared), ""),
                           str_or(shared_newest(r.record.shared), ""));
+    k->has_keys &=
+        keys_are_being_replaced(&r.record.cas) == keys_are_being_replaced(&k->record.cas);
     keep(k, &r.record);
     save(k, r.arena);
     renew_if_due(k, r.arena);
@@ -257,7 +300,7 @@ static void name_peers(struct config *c, const struct host_record *record)
     bytes_deinit(&cluster);
 }
 
-struct keeper *keeper_open(struct config *c)
+struct keeper *keeper_open(struct config *c, const struct server_tls *tls)
 {
     const char *dir = flag_text(&c->flags, OPT_STATE_DIR);
     if (dir[0] == '\0') {
@@ -269,6 +312,9 @@ struct keeper *keeper_open(struct config *c)
     struct host_record record;
     struct err_ctx ec = {{0}};
     enum err e = host_record_load(a, dir, &record, &ec);
+    if (e == OK && record.phase == PHASE_REMOVED) {
+        exit(erase(a, c, &record) ? 0 : 1);
+    }
     if (e == OK) {
         e = record.phase != PHASE_NONE
                 ? keys_check(&record.cas, &ec)
@@ -288,13 +334,14 @@ struct keeper *keeper_open(struct config *c)
     }
     name_peers(c, &record);
     struct keeper *k = xcalloc(1, sizeof(*k));
-    *k = (struct keeper){.config = c, .dir = dir, .record = record};
+    *k = (struct keeper){.config = c, .dir = dir, .tls = tls, .record = record};
     for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
         k->states[i] = xcalloc(1, guards[i]->state_bytes + 1);
     }
     keep(k, &record);
     renew_if_due(k, a);
     if (k->arena == NULL) { /* keep has refused the record, which is then still in `a` */
+        k->text = host_record_text(a, &record);
         k->arena = a;
     } else {
         arena_destroy(&a);
@@ -404,11 +451,11 @@ void keeper_close(struct keeper **kp, bool is_removed)
     pthread_join(k->thread, NULL);
     if (is_removed) {
         k->record.phase = PHASE_REMOVED;
-        log_warn(k->config->log, "this host was removed, but still has the keys of the CAs",
-                 F_STR("state-dir", k->dir),
-                 F_STR("next-step", "erase that directory, or replace the CAs (docs/security.md)"));
     }
     run_round(k, false);
+    if (is_removed) {
+        (void)erase(k->round_arena, k->config, &k->record); /* the next start tries again */
+    }
     for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
         if (guards[i]->end != NULL) {
             guards[i]->end(k->states[i]);

@@ -16,11 +16,13 @@
 
 struct etcd_server;
 struct keeper;
+struct server_tls;
 
 /* Call this before the TLS files are read, because it writes them. It also replaces the
- * --initial-cluster settings of `c` by the peers in the record. Borrows `c` until keeper_close.
- * Returns NULL without --state-dir, or after logging that the directory is unusable. */
-struct keeper *keeper_open(struct config *c);
+ * --initial-cluster settings of `c` by the peers in the record. Borrows `c` and `tls` until
+ * keeper_close. Returns NULL without --state-dir, or after logging that the directory is unusable.
+ * On a host that was removed, it erases the keys and ends the process. */
+struct keeper *keeper_open(struct config *c, const struct server_tls *tls);
 /* Start the keeper's thread. Call this when the member is open, with these ids, but has not started
  * to run. */
 void keeper_start(struct keeper *k, struct member *member, struct etcd_server *etcd,

@@ -25,6 +25,9 @@
 #define NOTE_REPLACED "pintle/replaced/"   /* the id of a cluster that a restore has given up */
 #define NOTE_BEGAN "pintle/began/"         /* the first revision after a restore */
 #define NOTE_GAVE_UP "pintle/gave-up/"     /* a history that a restore has given up (given_up.h) */
+#define NOTE_HOLDER "pintle/holder/"       /* a former host that has had the keys (holders.h) */
+#define NOTE_ERASED "pintle/erased/"       /* the id of one that has them no more */
+#define NOTE_CERTIFICATE "pintle/certificate/" /* the certificate of an invited user (issued.h) */
 
 #define NOTE_SETTINGS "pintle/settings/" /* the shared settings (shared.h) */
 /* A member's id and the settings that it runs with, while the cluster has no NOTE_SETTINGS. */

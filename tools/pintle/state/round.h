@@ -12,6 +12,7 @@
 #define TOOLS_PINTLE_STATE_ROUND_H
 
 #include "api/etcd/admission.h"
+#include "api/http/tls_clients.h"
 #include "api/proto/raft_internal.pb-c.h"
 #include "engine/auth.h"
 #include "raft/member/member.h"
@@ -44,6 +45,8 @@ struct round {
     bool is_running; /* false in the first and the last round, which cannot change the cluster */
     struct auth_names names; /* all users and roles, and so the notes */
     bool has_new_names;      /* users, roles or permissions have changed since the last round */
+    /* Of clients and peers: the open ones, and those that have closed since the last round. */
+    struct tls_connection *connections;
 
     /* The guards change these. */
     struct host_record record; /* saved after the round, if it differs */

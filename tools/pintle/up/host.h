@@ -62,10 +62,12 @@ void host_check(struct host *h, enum err e);
 /* Returns `path` as an absolute path without a final slash. It must be absolute because it may be
  * saved in the settings, which are read from other working directories. */
 const char *host_full_path(struct host *h, const char *path);
+/* Whether the record has the keys of CAs. A removed host has erased them. */
+bool host_has_keys(const struct host *h);
 /* Find the paths from the flags, and read the record and the settings. It changes no file. */
 void host_open(struct host *h);
 /* Lock the state directory, so that no other command works on this host until this process ends or
- * executes the server. */
+ * executes the server. A removed host that still has its keys erases them here. */
 void host_lock(struct host *h);
 struct local_data host_read_data(struct host *h);
 /* Read the invitation in a file, or on standard input for "-". */
@@ -170,6 +172,16 @@ const char *host_find_name(struct host *h);
 /* Carries out --new-cas, --cas-from or --drop-old-cas. Returns the text that tells the operator
  * what to do next. */
 const char *host_change_cas(struct host *h);
+
+/* --- former_hosts.c --- */
+
+/* Carries out --erased. */
+void host_confirm_erased(struct host *h);
+/* Tell the cluster what a join as `self` means for the keys, before the record changes. */
+void host_note_join(struct host *h, const struct target *cluster, const struct known_member *self,
+                    bool keeps_data);
+/* The notes for the members that a restore leaves behind with h->cas, as whole names of roles. */
+const char *const *host_holder_notes(struct host *h, const struct old_member *old);
 
 /* --- up.c --- */
 

@@ -162,7 +162,7 @@ static uint64_t time_at(struct host *h, const char *url, uint64_t own_ms)
 /* The host's own cluster, if that has a quorum. It may have other CAs than the target. */
 static const struct target *ask_home(struct host *h, const struct join *j)
 {
-    if (h->record.phase == PHASE_NONE) {
+    if (!host_has_keys(h)) {
         return NULL;
     }
     const struct authorities cas = h->cas;
@@ -275,10 +275,9 @@ static enum err remove_namesake(struct host *h, const struct join *j)
         ask_call(h, j->target.url, "Cluster/MemberRemove", &request.base, NULL, NULL) != OK) {
         return err_wrap(&h->ec, ERR_IO, "cannot replace %s", j->plan.name);
     }
-    printf(
-        "Removed the member %s at %s. Its host still has the keys of the CAs, so unless its disk "
-        "is erased, replace the CAs (docs/security.md).\n",
-        j->plan.name, j->plan.namesake->peer_url);
+    printf("Removed the member %s at %s. Its host still has the keys of the CAs, and `pintlectl "
+           "status` says what to do.\n",
+           j->plan.name, j->plan.namesake->peer_url);
     return OK;
 }
 
@@ -364,6 +363,7 @@ void up_join_run(struct host *h)
         return;
     }
     get_listed(h, &j);
+    host_note_join(h, &j.target, j.plan.self, j.plan.verdict == JOIN_STAY);
     if (j.plan.verdict == JOIN_STAY) {
         printf("This host is a member of that cluster already, and keeps its data.\n");
         host_announce_address(h, &j.target, j.plan.self->id);

@@ -168,6 +168,8 @@ static void carry_out(struct host *h, struct restore *r)
     ancestors = r->is_copy ? NULL : string_list_union(a, ancestors, STRINGS(d->history));
     next.histories = host_record_append(a, next.histories, ancestors);
     edits.notes = string_list_union(a, edits.notes, restore_succeed(h, r, &next));
+    edits.notes =
+        string_list_union(a, edits.notes, host_holder_notes(h, r->has_new_cas ? NULL : r->old));
     draft_finish(h, &r->draft, &edits, &next, next.revision);
     host_write_state(h);
     host_check(h, replace_file(path_join(a, h->state_dir, MARKER),

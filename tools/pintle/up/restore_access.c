@@ -172,7 +172,7 @@ void restore_check_cas(struct host *h, const struct restore *r, const char *cons
  * since, and it can no longer be asked. */
 void restore_choose_cas(struct host *h, struct restore *r)
 {
-    r->has_new_cas = h->record.phase < PHASE_ADDED && !r->has_invitation;
+    r->has_new_cas = (h->record.phase < PHASE_ADDED || !host_has_keys(h)) && !r->has_invitation;
     keys_drop_old(&r->invitation.cas);
     if (r->has_new_cas) {
         host_use_cas(h, keys_create(h->arena));

@@ -163,8 +163,8 @@ static bool check_flags(struct host *h)
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_NEW_CAS, OPT_CAS_FROM, OPT_DROP_OLD_CAS)) {
         n_ca_flags += flag(&h->flags, *key)->changed;
     }
-    if (n_ca_flags + joins > 1) {
-        host_fail(h, "give only one of --join, --new-cas, --cas-from and --drop-old-cas");
+    if (n_ca_flags + joins + flag(&h->flags, OPT_ERASED)->changed > 1) {
+        host_fail(h, "give only one of --join, --new-cas, --cas-from, --drop-old-cas and --erased");
     }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD)) {
         if (!joins && flag(&h->flags, *key)->changed) {
@@ -185,6 +185,10 @@ void up_run(struct host *h)
     bool changes_cas = check_flags(h);
     if (flag(&h->flags, OPT_JOIN)->changed) {
         up_join_run(h);
+        return;
+    }
+    if (flag(&h->flags, OPT_ERASED)->changed) {
+        host_confirm_erased(h);
         return;
     }
     host_lock(h);
