@@ -255,7 +255,7 @@ class OnHosts(Case):
         self.assertNotIn("--replace", self.wait_fault("unreachable", "b is")["fix"])
         a.stop()
         a.launch("recover", "--gone=b,c", "--apply").wait_ready()
-        self.assertEqual(self.faults_now(), [])
+        self.assertEqual([kind for kind, _ in self.faults_now()], ["keys-left"])
 
         b.launch("up")  # alone, it has no quorum
         self.wait_fault("former-member", b.url)

@@ -151,7 +151,8 @@ class Alerts(unittest.TestCase):
 
     def test_an_application_is_named_once_in_its_last_30_days(self):
         soon, late = {APPLICATION: 29 * 86400}, {APPLICATION: 31 * 86400}
-        self.check([("soon", soon, soon, ["ApplicationCertificateExpires"]), ("late", late, {}, [])])
+        self.check([("soon", soon, soon, ["ApplicationCertificateExpires"]),
+                    ("late", late, {}, [])])
 
     def test_the_best_informed_members_speak_for_the_bucket(self):
         self.check(OF_THE_BUCKET)

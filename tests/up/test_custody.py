@@ -151,7 +151,8 @@ class Custody(Case):
 
         web = self.application(a, "web", "--prefix=/web/", "--password")
         renewed = self.application(a, "web")
-        self.assertNotEqual(renewed.variables["ETCDCTL_PASSWORD"], web.variables["ETCDCTL_PASSWORD"])
+        self.assertNotEqual(renewed.variables["ETCDCTL_PASSWORD"],
+                            web.variables["ETCDCTL_PASSWORD"])
         renewed.etcdctl("put", "/web/key", "1")
         for application in web, renewed:
             a.ctl("user", "delete", application.user)
