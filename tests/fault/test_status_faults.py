@@ -272,6 +272,7 @@ class OnHosts(Case):
         self.join(*self.wait_fault("former-member", b.url)["commands"], b, a)
         self.run_printed(self.wait_fault("former-member", c.url)["fix"].split("`")[1])
         c.stop()
+        a.run("up", "--erased=c")
 
     @causes("former-member")
     def test_a_member_that_returns_after_a_restore_with_new_cas(self):
