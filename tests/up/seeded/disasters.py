@@ -120,15 +120,23 @@ class Disasters(Routine):
             self.count("one of simultaneous commands waits at a step")
             self.launch_with_step(verb, slow, *words)
             self.await_step(slow)
+        is_starting = slow and slow.stage() == "starting"
         for host in [host.launch(*words) for host in hosts if host is not slow]:
             self.await_outcome(host)
         if slow:
             slow.resume()
             self.await_outcome(slow)
         winners = [host for host in hosts if CHOICES in host.said()]
+        # The port is closed between the command and its server, so another command can pass then.
+        if is_overtaken := is_starting and len(winners) > 1:
+            self.count("a command overtakes a starting server", slow)
+            self.await_refusal(slow, ONE_CLUSTER)
+            slow.kill()
+            winners.remove(slow)
         require(len(winners) <= 1, ONE_CLUSTER, f"{verb} has succeeded on {winners}")
-        for host in {*hosts} - {*winners}:
-            host.process.wait_exit(good=(1,))
+        for host in hosts:
+            if CHOICES not in host.said():
+                host.process.wait_exit(good=(1,))
         if winners:
             self.count("one of simultaneous commands succeeds", winners)
             self.finish(winners[0], "up")
@@ -136,7 +144,7 @@ class Disasters(Routine):
         else:
             self.rebuild(verb, self.random.choice(hosts), [])
         self.rejoin([host for host in hosts if host not in self.members],
-                    needs_no_flag=verb == "restore")
+                    needs_no_flag=verb == "restore" and not is_overtaken)
 
     def consent(self):
         names = sorted({host.name for host in self.network.machines})
@@ -250,4 +258,6 @@ class Disasters(Routine):
         for host, store in stores.items():
             host.stop()
             host.swap_store(store)
-        self.start(*stores)
+        # The record names the former cluster, so `up` would refuse this store. The server takes it.
+        for host in stores:
+            assert host.boot()
