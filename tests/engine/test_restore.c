@@ -267,7 +267,7 @@ static void an_adopted_snapshot_gives_the_state_of_a_restart(void **state)
     install_take(f.e, &file, &info);
     const struct bolt_source source = bolt_source_of(&file);
     const struct snapshot_origin origin = {
-        info.index + 1, 2, {{1}, {3}, {4}, {5}, 1, 1, 1, 1, true}, {5, 6, true}};
+        info.index + 1, 2, {{1}, {3}, {4}, {5}, 1, 1, 1, 1, true}, {5, 6, true}, {0}};
     struct staged *staged = NULL;
     assert_int_equal(engine_stage_of(&t.cfg, &t.place, &source, &origin, &staged, NULL), OK);
     assert_int_equal(staged_install(staged, NULL), OK);
