@@ -269,9 +269,6 @@ static void a_removed_leader_stays_until_the_other_one_knows(void **state)
     turns(w, 1000);
     assert_int_equal(w->f.n_removed, 0);
     assert_true(member_status(w->f.m).is_leader); /* and tells it what is committed */
-    member_link_news(w->f.m, OTHER_MEMBER + 1, LINK_NEWS_REMOVED);
-    turns(w, 2);
-    assert_int_equal(w->f.n_removed, 0); /* not one of those who stay */
     assert_false(ask_answered(&a));
     member_link_news(w->f.m, OTHER_MEMBER, LINK_NEWS_REMOVED);
     turns(w, 2);
@@ -279,6 +276,20 @@ static void a_removed_leader_stays_until_the_other_one_knows(void **state)
     ask_release(&a);
     assert_int_equal(w->f.n_removed, 1);
     world_deinit(w);
+    free(w);
+}
+
+/* That member was added later, which the other one can do only after it has applied the removal. */
+static void a_removed_leader_stops_at_the_word_of_a_member_that_it_does_not_list(void **state)
+{
+    (void)state;
+    struct ask a;
+    struct world *w = removed_leader(&a);
+    member_link_news(w->f.m, OTHER_MEMBER + 1, LINK_NEWS_REMOVED);
+    turns(w, 2);
+    assert_int_equal(w->f.n_removed, 1);
+    world_deinit(w);
+    ask_release(&a);
     free(w);
 }
 
@@ -487,6 +498,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_entries_do_not_overfill_a_link),
         cmocka_unit_test(a_removed_leader_stays_until_the_other_one_knows),
+        cmocka_unit_test(a_removed_leader_stops_at_the_word_of_a_member_that_it_does_not_list),
         cmocka_unit_test(the_request_times_out_and_the_removed_leader_of_two_stays),
         cmocka_unit_test(another_members_word_is_enough),
         cmocka_unit_test(a_transfer_ends_in_its_own_time),
