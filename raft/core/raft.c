@@ -464,8 +464,8 @@ static void answer_lower_term(struct raft *r, const struct raft_message *m)
         raft_send(r, resp);
         raft_doubt_renew_leader(r, m->from, m->term);
     } else if (m->type == RAFT_MSG_PRE_VOTE || (m->type == RAFT_MSG_VOTE && r->positions.asks)) {
-        /* Silence would let a candidate with a shorter log at a lower term wait for ever. And a
-         * member that waits for a better log does not spread its term by campaigning. */
+        /* The refusal tells the candidate of the later term. It might never learn that otherwise,
+         * because a member that waits for a better log does not campaign. */
         RAFT_TRACE(r, RAFT_LOG_INFO,
                    "%" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64 ", vote: %" PRIx64
                    "] rejected %s from %" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64
