@@ -305,7 +305,11 @@ void raft_handle_snapshot(struct raft *r, const struct raft_message *m)
                "%" PRIx64 " [commit: %" PRIu64 "] %s snapshot [index: %" PRIu64 ", term: %" PRIu64
                "]",
                r->id, r->log.committed, restored ? "restored" : "ignored", s->index, s->term);
-    acknowledge(r, m, restored ? raft_log_last(&r->log) : r->log.committed);
+    /* A member that may be new needs the leader's commit index, which only an append carries. An
+     * idle leader sends one only if it gets no answer to its snapshot. */
+    if (!raft_doubt_may_be_ahead(r)) {
+        acknowledge(r, m, restored ? raft_log_last(&r->log) : r->log.committed);
+    }
 }
 
 void raft_switched_config(struct raft *r)

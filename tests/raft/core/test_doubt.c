@@ -283,6 +283,20 @@ static void a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published(
     stop(&f);
 }
 
+/* In an idle cluster, the leader sends no append to a member that has acknowledged its snapshot. */
+static void a_new_member_makes_the_leader_probe_behind_a_snapshot(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
+    struct raft_snapshot s = {.index = 9, .term = 5, .conf.voters = {3, {1, 2, 3}}};
+    assert_false(
+        promises(&f, (struct raft_message){.type = RAFT_MSG_SNAP, .term = 5, .snapshot = &s}));
+    assert_true(promises(&f, heartbeat(5, 0)));
+    assert_true(promises(&f, append(5, 5, 9)));
+    assert_true(raft_doubt_is_new(f.raft));
+    stop(&f);
+}
+
 static void a_new_member_does_not_hold_up_the_other_one_of_two_voters(void **state)
 {
     (void)state;
@@ -530,6 +544,7 @@ int main(void)
         cmocka_unit_test(a_lost_member_heals_above_the_confirmed_term),
         cmocka_unit_test(no_time_ends_a_loss),
         cmocka_unit_test(a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published),
+        cmocka_unit_test(a_new_member_makes_the_leader_probe_behind_a_snapshot),
         cmocka_unit_test(a_new_member_does_not_hold_up_the_other_one_of_two_voters),
         cmocka_unit_test(an_empty_member_that_has_run_needs_a_quorum_without_it),
         cmocka_unit_test(no_campaign_is_more_than_one_term_ahead_of_a_quorum),
