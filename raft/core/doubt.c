@@ -257,7 +257,8 @@ static bool lost_admits(struct raft *r, const struct raft_message *m)
     /* The other one of two voters commits nothing in its term without this member. So it has to
      * step down and ask for this member's vote, which it does once nobody answers it. */
     if (r->doubt.is_new && r->doubt.check_index == 0 && m->type == RAFT_MSG_HEARTBEAT &&
-        raft_log_last_term(&r->log) == m->term && raft_is_pair(r, m->from)) {
+        raft_log_last_term(&r->log) == m->term && raft_term_of(r, r->log.committed) != m->term &&
+        raft_is_pair(r, m->from)) {
         begin(r, RAFT_DOUBT_LOST);
     }
     if (!raft_doubt_seeks_leader(r)) {

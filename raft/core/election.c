@@ -38,6 +38,7 @@ static void reset(struct raft *r, uint64_t term)
         r->term = term;
         r->vote = RAFT_NONE;
         r->credited = 0;
+        r->doubt.check_index = 0;
     }
     r->leader = RAFT_NONE;
     r->election_elapsed = 0;

@@ -185,6 +185,7 @@ void raft_handle_append(struct raft *r, const struct raft_message *m)
     struct raft_log *l = &r->log;
     if (m->index < l->committed) {
         acknowledge(r, m, l->committed);
+        raft_doubt_followed(r, m->commit);
         return;
     }
     if (raft_log_matches(l, m->index, m->log_term)) {

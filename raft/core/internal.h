@@ -246,7 +246,7 @@ struct raft_doubt_state {
     uint64_t asked;          /* the leader that was asked during this tick */
     uint64_t first_term; /* it follows the leaders from this term on; 0: none yet */
     bool is_new;         /* it began empty, and nothing shows so far that it has run */
-    uint64_t check_index; /* new: a leader's commit index, in that leader's term; 0: none yet */
+    uint64_t check_index; /* new: the present leader's commit index, in its term; 0: none yet */
 };
 
 /* What a member has heard from another one since it began to ask. */

@@ -228,7 +228,9 @@ enum err salvage_settle(struct member *m, const struct wal_config *wc, struct wa
         e = OK;
     }
     bool blank = wal_last(m->wal).index == 0 && m->suspect.loss.index == 0;
-    if (blank && m->cfg.doubt_if_empty > doubt) {
+    /* A blank log with a term has outlived an earlier start, whose decision stands unless a peer
+     * knows better. */
+    if (blank && (hs->term == 0 || m->cfg.has_run) && m->cfg.doubt_if_empty > doubt) {
         doubt = m->cfg.doubt_if_empty;
     }
     if (m->cfg.force_new_cluster) {

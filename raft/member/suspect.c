@@ -25,12 +25,22 @@ bool suspect_incomplete(const struct member *m)
            (raft_doubt(m->raft) >= RAFT_DOUBT_LOST && !raft_doubt_is_new(m->raft));
 }
 
+/* Whether this member has all that its leader has committed, and none of that is of the leader's
+ * term. Such a leader lacks a quorum. */
+static bool has_stalled_leader(const struct member *m)
+{
+    struct raft_status s;
+    raft_status(m->raft, &s);
+    return s.last_term == s.hard_state.term && s.applied == s.hard_state.commit &&
+           engine_applied_term(m->engine) < s.last_term;
+}
+
 /* The time before the first turn does not count, because a slow disk can make it long. */
 static bool has_waited(const struct member *m)
 {
     uint64_t since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_relaxed);
     uint64_t quiet_ms = (uint64_t)QUIET_TIMEOUTS * m->cfg.election_ms;
-    return since_ms != 0 && m->started_ms != 0 &&
+    return (since_ms != 0 || has_stalled_leader(m)) && m->started_ms != 0 &&
            m->now_ms >= MAX(since_ms, m->started_ms) + quiet_ms;
 }
 
@@ -47,7 +57,7 @@ static enum suspect_stage stage_of(const struct member *m)
         return SUSPECT_FETCHING;
     }
     bool refilling = raft_doubt_refilling(m->raft);
-    /* A new member is reported only if it finds no leader. */
+    /* A new member is reported only if it finds no leader that can commit. */
     if (!suspect_has_run(m) && (refilling || !has_waited(m))) {
         return SUSPECT_WHOLE;
     }

@@ -236,6 +236,20 @@ class Divergence(Case):
             self.assertLessEqual(keys, set(values))
         self.finish()
 
+    def test_it_is_served_until_a_comparison_and_a_snapshot_does_not_keep_it(self):
+        victim, *_ = self.start(3, (*FAST, "--digest-interval=0", "--snapshot-catchup-entries=1"))
+        while_stopped(victim, lambda m: alter(m, self.key))
+        answer = self.cluster.wait_until(
+            lambda: victim.ask("kv/range", {"key": b64(self.key)}), "a read")
+        self.assertEqual(answer["kvs"][0]["value"], b64("diverged"))
+        victim.stop()
+        self.cluster.write(120)  # more than the leader keeps in memory
+        victim.start()
+        wait_said(victim, "applied snapshot")
+        self.cluster.wait_whole()
+        self.assertFalse(kept(victim, 1).exists())
+        self.finish()
+
     def test_a_leader_yields_to_a_majority_but_not_to_one_member(self):
         victim, other, late = members = self.start(3)
         for member in members:

@@ -11,6 +11,7 @@ import urllib.request
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
 import log_damage as damage  # noqa: E402
 from fault_cluster import FAST, PINTLE, Cluster, Member, WrongAnswer, b64  # noqa: E402
+from fixtures import wait_for  # noqa: E402
 
 FIRST_RECORDS = 8  # the sector behind the segment's head
 
@@ -183,6 +184,21 @@ class LostData(Case):
                     victim.start()
                     cluster.wait_until(lambda: cluster.read(victim), "every write")
                     self.says(victim, '"step":"done"')
+                self.old_images_outvote(victim, others)
+
+    def old_images_outvote(self, holder, others):
+        """Other programs ask nobody for positions, so a reachable holder does not stop them."""
+        for member in others:
+            damage.take_copy(member)
+        holder.stop()
+        holder.start("--election-timeout=50000")  # so that it does not win the election itself
+        holder.cluster.wait_whole()
+        holder.cluster.move_leader(others[0])
+        Holders.roll_back(self, others)
+        for member in others:
+            member.start()
+        with self.assertRaises(WrongAnswer):
+            wait_for(lambda: holder.cluster.read(others[0]), "a read")
 
     def test_a_readable_end_lets_the_victim_vote_and_the_evidence_stays(self):
         cluster = self.cluster(3)

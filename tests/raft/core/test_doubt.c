@@ -283,17 +283,36 @@ static void a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published(
     stop(&f);
 }
 
-/* In an idle cluster, the leader sends no append to a member that has acknowledged its snapshot. */
+/* In an idle cluster, the leader sends no append to a member that has acknowledged its snapshot. The
+ * snapshot can be newer than the index that the leader then probes. */
 static void a_new_member_makes_the_leader_probe_behind_a_snapshot(void **state)
 {
     (void)state;
-    struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
-    struct raft_snapshot s = {.index = 9, .term = 5, .conf.voters = {3, {1, 2, 3}}};
-    assert_false(
-        promises(&f, (struct raft_message){.type = RAFT_MSG_SNAP, .term = 5, .snapshot = &s}));
-    assert_true(promises(&f, heartbeat(5, 0)));
-    assert_true(promises(&f, append(5, 5, 9)));
+    for (unsigned round = 0; round < 4; round++) {
+        struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
+        struct raft_snapshot s = {.index = 9, .term = 5, .conf.voters = {2 + round / 2, {1, 2, 3}}};
+        assert_false(
+            promises(&f, (struct raft_message){.type = RAFT_MSG_SNAP, .term = 5, .snapshot = &s}));
+        assert_true(promises(&f, heartbeat(5, 0)));
+        struct raft_message probe = append(5, 5, 9);
+        probe.index -= round % 2;
+        assert_true(promises(&f, probe));
+        assert_true(raft_doubt_is_new(f.raft));
+        stop(&f);
+    }
+}
+
+/* The first leader may have been deposed before the member's former publication. */
+static void a_new_member_checks_each_leader_for_its_publication(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_LOST, 1, 5);
+    assert_true(takes_entry(&f, 5));
     assert_true(raft_doubt_is_new(f.raft));
+    assert_true(promises(&f, heartbeat(7, 0)));
+    assert_false(raft_doubt_is_new(f.raft));
+    raft_doubt_published(f.raft);
+    assert_true(raft_doubt_seeks_leader(f.raft));
     stop(&f);
 }
 
@@ -545,6 +564,7 @@ int main(void)
         cmocka_unit_test(no_time_ends_a_loss),
         cmocka_unit_test(a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published),
         cmocka_unit_test(a_new_member_makes_the_leader_probe_behind_a_snapshot),
+        cmocka_unit_test(a_new_member_checks_each_leader_for_its_publication),
         cmocka_unit_test(a_new_member_does_not_hold_up_the_other_one_of_two_voters),
         cmocka_unit_test(an_empty_member_that_has_run_needs_a_quorum_without_it),
         cmocka_unit_test(no_campaign_is_more_than_one_term_ahead_of_a_quorum),
