@@ -406,6 +406,45 @@ static void a_new_member_is_reported_only_if_it_finds_no_leader(void **state)
     assert_int_equal(raft_doubt(r->m->raft), RAFT_DOUBT_LOST);
 }
 
+static void a_new_member_is_reported_if_its_leader_commits_nothing(void **state)
+{
+    struct rig *r = rig_create(state, 3);
+    r->doubt_if_empty = RAFT_DOUBT_LOST;
+    rig_open(r);
+    struct raft_status s = rig_raft(r);
+    struct raft_message *first = rig_message(r, 1, RAFT_MSG_APP, 1);
+    first->term = 5;
+    first->index = first->commit = s.last_index;
+    first->log_term = s.last_term;
+    first->entries[0] = (struct raft_entry){.index = s.last_index + 1, .term = 5};
+    rig_deliver(r, first);
+    for (uint64_t ms = 0; ms < 4 * ELECTION; ms += TICK) {
+        rig_deliver(r, rig_message(r, 1, RAFT_MSG_HEARTBEAT, 0));
+        rig_run(r, TICK);
+    }
+    assert_int_not_equal(rig_raft(r).leader, RAFT_NONE);
+    assert_true(rig_repair_is(r, REPAIR_DIRECTORY, "wait-for-quorum"));
+}
+
+/* The second of two voters begins as a full member. At its next start, no peer may answer. */
+static void a_blank_log_keeps_the_decision_of_its_first_start(void **state)
+{
+    for (unsigned has_run = 0; has_run < 2; has_run++) {
+        struct rig *r = rig_create(state, 2);
+        r->joining = true;
+        r->doubt_if_empty = RAFT_DOUBT_NONE;
+        rig_open(r);
+        struct raft_message *heartbeat = rig_message(r, 1, RAFT_MSG_HEARTBEAT, 0);
+        heartbeat->term = 5;
+        rig_deliver(r, heartbeat);
+        rig_close(r);
+        r->doubt_if_empty = RAFT_DOUBT_LOST;
+        r->has_run = has_run;
+        rig_open(r);
+        assert_int_equal(raft_doubt(r->m->raft), has_run ? RAFT_DOUBT_LOST : RAFT_DOUBT_NONE);
+    }
+}
+
 static void an_empty_log_takes_the_doubt_that_the_peers_suggest(void **state)
 {
     static const struct {
@@ -650,6 +689,8 @@ int main(void)
         RIG_TEST(a_member_says_whose_log_keeps_it_from_voting),
         RIG_TEST(a_slow_start_is_not_reported_as_a_wait),
         RIG_TEST(a_new_member_is_reported_only_if_it_finds_no_leader),
+        RIG_TEST(a_new_member_is_reported_if_its_leader_commits_nothing),
+        RIG_TEST(a_blank_log_keeps_the_decision_of_its_first_start),
         RIG_TEST(an_empty_log_takes_the_doubt_that_the_peers_suggest),
         RIG_TEST(a_damaged_note_of_a_loss_means_that_anything_may_be_lost),
         RIG_TEST(a_member_that_cannot_heal_stops_once_its_doubt_is_durable),
