@@ -46,9 +46,11 @@ static bool is_member(const struct node *n, const struct sim_history *h)
     return false;
 }
 
+/* A member that has applied its own removal is no voter, even if older images still list it. */
 static bool is_sound(const struct node *n)
 {
-    return n != NULL && n->state == NODE_UP && raft_doubt(n->m->raft) < RAFT_DOUBT_LOST;
+    return n != NULL && n->state == NODE_UP && raft_doubt(n->m->raft) < RAFT_DOUBT_LOST &&
+           !engine_member_removed(n->m->engine, n->id);
 }
 
 /* An image may have an earlier list of voters, so the majority has to be one of each member's list. */
