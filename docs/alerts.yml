@@ -38,6 +38,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "Member {{ $labels.instance }} holds the data of another cluster than its peers."}
+      - alert: PintleUpFault
+        expr: max without (title, fix) (pintle_up_fault{fault!="application-certificate"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Member {{ $labels.instance }} reports the fault {{ $labels.fault }}, and `pintlectl status` has its fix."}
       # Shorten both spans if your certificates are meant to last less than two months.
       - alert: PintleCertificateExpires
         expr: pintle_certificate_expiry_timestamp_seconds - time() < 30 * 86400
@@ -47,6 +52,10 @@ groups:
         expr: pintle_certificate_expiry_timestamp_seconds - time() < 3 * 86400
         labels: {severity: critical}
         annotations: {summary: "Member {{ $labels.instance }} has less than 3 days left in {{ $labels.file }}."}
+      - alert: PintleApplicationCertificateExpires
+        expr: min without (instance) (pintle_application_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "The newest certificate of the application {{ $labels.application }} has less than 30 days left."}
       - alert: PintleNearQuota
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 10m

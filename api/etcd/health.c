@@ -20,7 +20,7 @@ static void send_status(struct grpc_call *c, uint8_t status)
 static uint8_t readiness(const struct etcd_server *s)
 {
     const struct member_status st = member_status(s->member);
-    return s->access == ETCD_ACCESS_ALL && st.unfit == FIT && !st.is_learner ? SERVING : NOT_SERVING;
+    return s->access == ETCD_ACCESS_ALL && s->admits == ADMIT_ALL && st.unfit == FIT && !st.is_learner ? SERVING : NOT_SERVING;
 }
 
 static uint8_t status_of_service(const struct etcd_server *s, const char *service)

@@ -161,8 +161,8 @@ static void probe_run(struct probe *p)
     if (member_status(s->member).is_learner) {
         p->errors[CHECK_LEARNER] = "not supported for learner";
     }
-    if (s->access != ETCD_ACCESS_ALL && !p->passes_unready) {
-        p->errors[CHECK_SERIALIZABLE] = "the member serves no clients yet";
+    if ((s->access != ETCD_ACCESS_ALL || s->admits != ADMIT_ALL) && !p->passes_unready) {
+        p->errors[CHECK_SERIALIZABLE] = s->admits != ADMIT_ALL ? "the member refuses clients" : "the member serves no clients yet";
         p->errors[CHECK_LINEARIZABLE] = p->errors[CHECK_SERIALIZABLE];
         probe_finish(p);
         return;

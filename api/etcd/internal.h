@@ -9,6 +9,7 @@
 
 #include <sys/queue.h>
 
+#include "api/etcd/admission.h"
 #include "api/etcd/server.h"
 #include "api/etcd/status.h"
 #include "base/assert.h"
@@ -38,8 +39,9 @@
 
 #define TXN_ELEMENTS_MAX 262144u          /* compares and ops of one txn before it is decoded; over: too many operations */
 
-/* A stream whose client wants it to end when there is no leader. */
+/* A stream that must end when there is no leader, or when its client is shut out (admission.h). */
 struct led_stream {
+    bool wants_leader;
     struct grpc_call *call; /* referenced; let go at the first check after the call's end */
     struct led_stream *next;
 };
@@ -143,6 +145,9 @@ struct etcd_server {
     } corrupt; /* the first loop's */
     _Atomic bool digests_decide; /* etcd_server_leave_to_digests */
     _Atomic(enum etcd_access) access;
+    _Atomic(enum admission) admits;
+    pthread_mutex_t refusal_lock; /* guards the next */
+    char refusal[ADMISSION_REASON_BYTES];
     struct workers *password_workers; /* owned; api/http/workers.h */
     struct top_recorder *top;   /* owned; insight.h */
     _Atomic unsigned n_surveys; /* Usage calls under way */
@@ -154,6 +159,10 @@ struct etcd_server {
     pthread_mutex_t timeline_lock;
     struct timeline timeline; /* of the revision, by the monotonic clock */
 };
+
+/* admission.c. true: the member does not admit the call, and has ended it. */
+bool admission_refuses(struct grpc_call *c);
+void admission_refusal(struct etcd_server *s, char out[ADMISSION_REASON_BYTES]);
 
 /* unready.c, for a member that is not ready. false: the call has been refused, or waits. */
 bool unready_admit(const struct etcd_server *s, struct grpc_call *c);
@@ -328,7 +337,7 @@ void snapshot_on_ended(struct grpc_call *c);
 bool server_is_bypassed(const struct etcd_server *s);
 
 /* led.c: streams that end when there is no leader for long, or during an outage. */
-void led_stream_add(struct etcd_loop *l, struct grpc_call *c);
+void led_stream_add(struct etcd_loop *l, struct grpc_call *c, bool wants_leader);
 void led_streams_drop(struct etcd_loop *l); /* the loop has stopped */
 
 /* What a learner serves of a method. */

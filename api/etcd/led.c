@@ -28,11 +28,12 @@ static void on_check(struct loop *loop, struct loop_timer *t)
     l->leader_seen_ms = st.leader != 0 ? loop_now_ms(loop) : l->leader_seen_ms;
     bool leaderless = loop_now_ms(loop) >= l->leader_seen_ms + NO_LEADER_ELECTIONS * election_timeout_ms(l->server);
     struct led_stream **p = &l->led;
-    bool sweep = leaderless || st.outage != OUTAGE_NONE || loop_now_ms(loop) >= l->led_sweep_ms;
+    bool sweep = leaderless || st.outage != OUTAGE_NONE || l->server->admits != ADMIT_ALL || loop_now_ms(loop) >= l->led_sweep_ms;
     while (sweep && *p != NULL) {
-        if (leaderless) {
+        bool needs_leader = !grpc_call_ended((*p)->call) && !admission_refuses((*p)->call) && (*p)->wants_leader;
+        if (needs_leader && leaderless) {
             status_finish((*p)->call, ERR_NO_LEADER);
-        } else {
+        } else if (needs_leader) {
             (void)outage_ends_stream((*p)->call, &st);
         }
         if (grpc_call_ended((*p)->call)) {
@@ -47,7 +48,7 @@ static void on_check(struct loop *loop, struct loop_timer *t)
     }
 }
 
-void led_stream_add(struct etcd_loop *l, struct grpc_call *c)
+void led_stream_add(struct etcd_loop *l, struct grpc_call *c, bool wants_leader)
 {
     if (l->led == NULL) {
         l->leader_seen_ms = loop_now_ms(l->loop);
@@ -55,7 +56,7 @@ void led_stream_add(struct etcd_loop *l, struct grpc_call *c)
         loop_timer_set(l->loop, &l->led_timer, loop_now_ms(l->loop) + FITNESS_CHECK_MS);
     }
     struct led_stream *s = xalloc(sizeof(*s));
-    *s = (struct led_stream){.call = grpc_call_ref(c), .next = l->led};
+    *s = (struct led_stream){.wants_leader = wants_leader, .call = grpc_call_ref(c), .next = l->led};
     l->led = s;
 }
 

@@ -146,6 +146,11 @@ static void answer_status(struct grpc_call *c, void *unused)
     wire_add_uint(&b, 6, st.term);
     wire_add_uint(&b, 7, st.applied_index);
     add_errors(&b, s, &st);
+    if (s->admits != ADMIT_ALL) {
+        char text[ADMISSION_REASON_BYTES];
+        admission_refusal(server_of(c), text);
+        wire_add_bytes(&b, 8, slice_str(text));
+    }
     wire_add_int(&b, 9, backend_db_size_in_use(bs));
     wire_add_bool(&b, 10, st.is_learner);
     char storage[16];

@@ -35,6 +35,10 @@ bool outage_sends_away(enum outage outage, bool retries)
 bool outage_admit_message(struct grpc_call *c, struct slice bytes)
 {
     struct etcd_server *s = server_of(c);
+    /* A call that has waited, such as for a lock, was admitted under earlier rules. */
+    if (s->admits != ADMIT_ALL && admission_refuses(c)) {
+        return false;
+    }
     bool is_ready = s->access == ETCD_ACCESS_ALL;
     if ((!is_ready || member_outage(s->member) != OUTAGE_NONE) && client_retries(c)) {
         uint64_t now_ms = loop_now_ms(grpc_call_loop(c));

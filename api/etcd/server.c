@@ -73,6 +73,7 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *cfg, str
     s->peer_loop.stop_hook = (struct loop_hook){.run = on_loop_stopped, .arg = &s->peer_loop};
     s->ports[n_loops] = &s->peer_loop.port.member_port;
     ASSERT(pthread_mutex_init(&s->timeline_lock, NULL) == 0);
+    ASSERT(pthread_mutex_init(&s->refusal_lock, NULL) == 0);
     ASSERT(pthread_mutex_init(&s->audit_lock, NULL) == 0);
     ASSERT(pthread_mutex_init(&s->lease_notes.lock, NULL) == 0);
     s->top = top_recorder_create(n_loops);
@@ -167,7 +168,7 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
     if (st.outage != OUTAGE_NONE && !st.quorum_is_gone && outage_sends_away(st.outage, client_retries(c)) && client_moves(c)) {
         grpc_send_away(c);
     }
-    if (s->access != ETCD_ACCESS_ALL && !unready_admit(s, c)) {
+    if ((s->admits != ADMIT_ALL && admission_refuses(c)) || (s->access != ETCD_ACCESS_ALL && !unready_admit(s, c))) {
         return false;
     }
     struct etcd_loop *l = loop_of(s, grpc_call_loop(c));
@@ -183,7 +184,8 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
     }
     server_count_request(l, stream, version);
     /* etcd's port is silent until it is ready, so nobody hears "no leader" from it then. */
-    if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true")) && s->access == ETCD_ACCESS_ALL) {
+    bool wants_leader = slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true")) && s->access == ETCD_ACCESS_ALL;
+    if (wants_leader) {
         /* Clients of a dead leader reconnect during the quick election, and a refusal would end their watches. */
         if (st.leader == 0 && !st.expects_leader) {
             status_finish(c, ERR_NO_LEADER);
@@ -192,9 +194,9 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
         if (stream && outage_ends_stream(c, &st)) {
             return false;
         }
-        if (stream) {
-            led_stream_add(l, c);
-        }
+    }
+    if (stream && (wants_leader || s->cfg.has_state_dir)) {
+        led_stream_add(l, c, wants_leader);
     }
     return true;
 }

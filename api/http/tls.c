@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "api/http/tls_clients.h"
 #include "api/http/tls_internal.h"
 #include "api/http/tls_offer.h"
 #include "api/http/tls_sni.h"
@@ -42,6 +43,7 @@ struct part {
 struct tls {
     struct tls_config cfg; /* with all it points to, but for the log: owned */
     BIO_METHOD *method;
+    struct tls_clients clients;
     pthread_mutex_t lock; /* guards what follows */
     struct tls_material *material;
     struct stamp stamps[FILES]; /* of the last attempt, whether it succeeded or not */
@@ -294,6 +296,7 @@ void tls_destroy(struct tls **tp)
     *tp = NULL;
     tls_material_unref(&t->material);
     BIO_meth_free(t->method);
+    tls_clients_deinit(&t->clients);
     (void)pthread_mutex_destroy(&t->lock);
     free_config(&t->cfg);
     free(t);
@@ -307,4 +310,9 @@ const struct tls_config *tls_config_of(const struct tls *t)
 const BIO_METHOD *tls_bio_method(const struct tls *t)
 {
     return t->method;
+}
+
+struct tls_clients *tls_clients_of(struct tls *t)
+{
+    return &t->clients;
 }

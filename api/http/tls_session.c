@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/http/tls_clients.h"
 #include "api/http/tls_internal.h"
 #include "api/tls/chain.h"
 #include "api/tls/flaw.h"
@@ -28,6 +29,8 @@ struct tls_session {
     char *common_name; /* owned; NULL: none */
     char *reason;      /* owned; NULL: none */
     struct tls_client *client; /* owned; may be NULL */
+    struct tls_clients *clients;
+    struct tls_connection *listed; /* in `clients`; may be NULL */
 };
 
 /* --- OpenSSL's side ----------------------------------------------------------------------------------------- */
@@ -165,6 +168,7 @@ struct tls_session *tls_session_open(struct tls *t, bool h1, bool h2)
     s->h1 = h1;
     s->h2 = h2;
     s->material = tls_material_get(t);
+    s->clients = tls_clients_of(t);
     s->ssl = SSL_new(s->material->ctx);
     BIO *b = BIO_new(tls_bio_method(t));
     ASSERT(s->ssl != NULL && b != NULL);
@@ -198,6 +202,7 @@ void tls_session_close(struct tls_session **sp)
         return;
     }
     *sp = NULL;
+    tls_clients_remove(s->clients, s->listed);
     tls_client_destroy(&s->client);
     SSL_free(s->ssl);
     tls_material_unref(&s->material);
@@ -237,6 +242,7 @@ static enum tls_step shake(struct tls_session *s)
     X509 *peer = SSL_get0_peer_certificate(s->ssl);
     if (peer != NULL && SSL_get_verify_result(s->ssl) == X509_V_OK) {
         s->common_name = tls_common_name(peer);
+        s->listed = tls_clients_add(s->clients, peer, s->common_name, s->fd);
     }
     return TLS_UP;
 }

@@ -56,6 +56,7 @@ static void add_alarm(struct status_facts *status, const char *text)
     if (strstr(text, "NOSPACE") != NULL) {
         status->has_disks_alarm |= id == SPACE_ALARM_ID;
         status->has_quota_alarm |= id != SPACE_ALARM_ID;
+        status->quota_id = id != SPACE_ALARM_ID ? id : status->quota_id;
     } else if (strstr(text, "CORRUPT") != NULL) {
         status->has_corrupt_alarm = true;
         status->corrupt_id = id;
@@ -78,7 +79,8 @@ void status_facts_add_error(struct status_facts *status, const char *text)
         status->stuck_lease = strtoull(lease, NULL, 16);
     } else if (str_starts(text, "repair of cluster ")) {
         status->is_in_other_cluster = true;
-    } else if (!str_eq(text, "etcdserver: no leader")) {
+    } else if (!str_eq(text, "etcdserver: no leader") &&
+               !str_starts(text, "this member refuses clients: ")) { /* its metrics say why */
         size_t len = strlen(status->repairs);
         (void)snprintf(status->repairs + len, sizeof(status->repairs) - len, "%s%s",
                        len > 0 ? "; " : "", text);
@@ -106,17 +108,31 @@ static struct slice label_of(const char *series, const char *prefix)
                                                    : (struct slice){0};
 }
 
-/* The text format puts a backslash before a quote or a backslash, and writes a newline as \n. */
-static void set_directory(struct metric_facts *metrics, struct slice label)
+/* Copies a label's value, which ends at a quote, and returns what follows that. The text format puts
+ * a backslash before a quote or a backslash, and writes a newline as \n. */
+static const char *copy_label(const char *value, char *out, size_t size)
 {
-    char *out = metrics->backup_directory;
-    for (size_t i = 0; i < label.len && out < metrics->backup_directory + FACTS_PATH_BYTES - 1;
-         i++) {
-        bool is_escape = label.data[i] == '\\' && i + 1 < label.len;
-        i += is_escape;
-        *out++ = (char)(is_escape && label.data[i] == 'n' ? '\n' : label.data[i]);
+    const char *end = out + size - 1;
+    for (; *value != '\0' && *value != '"'; value++) {
+        bool is_escape = *value == '\\' && value[1] != '\0';
+        value += is_escape;
+        if (out < end) {
+            *out++ = (char)(is_escape && *value == 'n' ? '\n' : *value);
+        }
     }
     *out = '\0';
+    return value + (*value == '"');
+}
+
+static void add_fault(struct metric_facts *metrics, const char *labels, double value)
+{
+    struct reported_fault f = {.is_critical = value > 1};
+    labels = after(copy_label(labels, f.kind, sizeof(f.kind)), ",title=\"");
+    labels = after(copy_label(str_or(labels, ""), f.title, sizeof(f.title)), ",fix=\"");
+    if (labels != NULL && metrics->n_faults < FACTS_FAULTS) {
+        (void)copy_label(labels, f.fix, sizeof(f.fix));
+        metrics->faults[metrics->n_faults++] = f;
+    }
 }
 
 /* The span that a series with the label span="N" is about, or NULL. The member counts from the
@@ -161,7 +177,7 @@ static void add_local(struct metric_facts *metrics, const char *name, int64_t va
     b->n_spans = LOCAL_SPANS_MAX; /* local_backups_checked drops the empty ones */
     struct slice directory = label_of(name, "info{directory=\"");
     if (directory.len > 0) {
-        set_directory(metrics, directory);
+        (void)copy_label((const char *)directory.data, metrics->backup_directory, FACTS_PATH_BYTES);
     }
 }
 
@@ -185,6 +201,10 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
     metrics->is_pintle |= str_eq(series, "etcd_server_go_version{server_go_version=\"none\"}");
     const char *id = after(series, "etcd_server_id{server_id=\"");
     metrics->member_id = id != NULL ? strtoull(id, NULL, 16) : metrics->member_id;
+    const char *reported = after(series, "pintle_up_fault{fault=\"");
+    if (reported != NULL) {
+        add_fault(metrics, reported, value);
+    }
     struct slice fault = label_of(series, BUCKET_SERIES "fault{fault=\"");
     if (fault.len > 0) {
         bucket_opinion_add(&metrics->bucket, fault);

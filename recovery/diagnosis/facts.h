@@ -17,6 +17,7 @@
 #define FACTS_COMMITS 12U         /* the recent commit indexes kept; the oldest is dropped */
 #define FACTS_SYNCS 3U            /* the recent sync times kept; the oldest is dropped */
 #define FACTS_CERTIFICATES 8U     /* of one member; further ones are left out */
+#define FACTS_FAULTS 16U          /* the same for the faults that it reports */
 #define FACTS_PATH_BYTES 256U     /* a longer path is cut */
 #define FACTS_REPAIRS_BYTES 1024U /* a longer text is cut */
 #define FACTS_FORMER_BYTES 4096U  /* of the URLs of former members; further ones are left out */
@@ -40,6 +41,7 @@ struct status_facts {
     /* The remaining fields are parsed from the answer's `errors`. */
     enum unfit unfit;
     bool has_quota_alarm, has_disks_alarm, has_corrupt_alarm, is_in_other_cluster;
+    uint64_t quota_id;    /* the member that the quota's alarm names; 0: none */
     uint64_t corrupt_id;  /* the member that the CORRUPT alarm names; 0: none */
     uint64_t stuck_lease; /* an expired lease whose keys cannot be deleted; 0: none */
     char repairs[FACTS_REPAIRS_BYTES];
@@ -48,6 +50,12 @@ struct status_facts {
 struct certificate_facts {
     char file[FACTS_PATH_BYTES]; /* "": the chain that the member presents to clients */
     int64_t until_s;
+};
+
+/* A fault that a member of `pintle up` has found itself (tools/pintle/state/round.h). */
+struct reported_fault {
+    char kind[32], title[FACTS_PATH_BYTES], fix[FACTS_REPAIRS_BYTES]; /* longer texts are cut */
+    bool is_critical;
 };
 
 /* The page /metrics. A number is NAN if the member has no such series. */
@@ -68,6 +76,8 @@ struct metric_facts {
     char backup_directory[FACTS_PATH_BYTES]; /* "": the member does not report on one */
     struct certificate_facts certificates[FACTS_CERTIFICATES];
     size_t n_certificates;
+    struct reported_fault faults[FACTS_FAULTS];
+    size_t n_faults;
 
     /* The remaining fields come from comparing successive readings of the page. */
     bool backup_fails;

@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "base/shell_word.h"
+#include "base/size.h"
 #include "base/string_list.h"
 #include "base/text.h"
 #include "base/timestamp.h"
@@ -180,6 +181,39 @@ static const char *history_advice(struct judge *j, const struct member_view *m)
     return "If old revisions fill it, give each member a short --auto-compaction-retention.";
 }
 
+/* Reports the quota's alarm. Discarding history (`commands`) cures nothing if the member that has
+ * raised the alarm is gone, or only has a smaller quota than another one. */
+static void report_quota_alarm(struct judge *j, uint64_t id, const char *fix,
+                               const char *const *commands)
+{
+    const struct member_view *full = NULL;
+    double largest_bytes = 0;
+    EACH_MEMBER (m, j->view) {
+        full = m->id == id ? m : full;
+        largest_bytes = fmax(largest_bytes, m->quota_bytes);
+    }
+    const char *const *disarm = STRINGS(ctl(j, "alarm disarm"));
+    const char *title = "the store has reached its quota";
+    if (full != NULL) {
+        title = TEXT("%s has reached its quota%s", full->name,
+                     full->quota_bytes > 0 ? TEXT(" of %s", SIZE_TEXT((int64_t)full->quota_bytes))
+                                           : "");
+    } else if (id != 0 && j->view->facts->n_members > 0) {
+        title = TEXT("the removed member %" PRIx64 " had reached its quota", id);
+        fix = "Its alarm has stayed, so run:";
+        commands = disarm;
+    }
+    if (full != NULL && full->quota_bytes > 0 && full->quota_bytes < largest_bytes) {
+        fix = TEXT("Another member has a quota of %.0f bytes. Give %s the same%s, and then run:",
+                   largest_bytes, full->name,
+                   is_made_by_up(j) ? ", as the fault about its settings says"
+                                    : " with --quota-backend-bytes");
+        commands = disarm;
+    }
+    FAULT("quota-reached", STORE_BAD, TEXT("Alarm NOSPACE: %s", title), "Puts fail.", fix,
+          commands);
+}
+
 /* `status` is that of the leader, or else of the most up-to-date member, because one that lags may
  * still list an alarm that has ended. */
 static void check_alarms(struct judge *j, const struct status_facts *status)
@@ -213,8 +247,8 @@ static void check_alarms(struct judge *j, const struct status_facts *status)
     const char *compaction =
         ctl(j, TEXT("compaction --physical --command-timeout 10m %" PRId64, status->revision));
     if (status->has_quota_alarm) {
-        FAULT("quota-reached", STORE_BAD, "Alarm NOSPACE: the store has reached its quota",
-              "Puts fail.", fix, STRINGS(compaction, ctl(j, DEFRAG), ctl(j, "alarm disarm")));
+        report_quota_alarm(j, status->quota_id, fix,
+                           STRINGS(compaction, ctl(j, DEFRAG), ctl(j, "alarm disarm")));
     } else if (fullest != NULL) {
         FAULT("quota-near", STORE_WARN,
               TEXT("%s has used %.0f%% of its quota", fullest->name, 100 * share),
@@ -241,7 +275,9 @@ static void check_compaction(struct judge *j, const struct member_view *leader)
               TEXT("It keeps %.0f revisions of %.0f keys.%s", n_revisions, x->n_keys,
                    tells_setting ? "" : " This fault stays until the next compaction."),
               "Limit the age of the history. While all members are up, run on one after the other:",
-              STRINGS(SETTING("ETCD_AUTO_COMPACTION_RETENTION=8h"), SERVICE("restart")));
+              is_made_by_up(j)
+                  ? STRINGS("sudo pintle up --auto-compaction-retention auto")
+                  : STRINGS(SETTING("ETCD_AUTO_COMPACTION_RETENTION=8h"), SERVICE("restart")));
     }
 }
 
@@ -385,6 +421,10 @@ static void check_clients(struct judge *j, const struct member_view *m)
             is_new &=
                 other->clients == NULL || !client_facts_has(other->clients, c->user, c->until_s);
         }
+        for (size_t k = 0; k < m->metrics->n_faults; k++) { /* the member may name it already */
+            is_new &= !str_starts(m->metrics->faults[k].title,
+                                  TEXT("The certificate of the application %s ", c->user));
+        }
         if (is_new) {
             FAULT("client-certificate", STORE_WARN,
                   TEXT("The certificate of the client %s%s%s %s", ESCAPED(c->user),
@@ -393,6 +433,25 @@ static void check_clients(struct judge *j, const struct member_view *m)
                        time_text(j, c->until_s)),
                   TEXT("Give it a new certificate%s, and let it reconnect.",
                        is_made_by_up(j) ? " from `sudo pintle invite --user`" : ""));
+        }
+    }
+}
+
+/* Shows the faults that a member of `pintle up` has found itself. One about the whole cluster comes
+ * from each member, and is shown once. */
+static void check_reported(struct judge *j, const struct member_view *m)
+{
+    for (size_t i = 0; i < m->metrics->n_faults; i++) {
+        const struct reported_fault *f = &m->metrics->faults[i];
+        const char *title = ESCAPED(f->title);
+        const struct store_finding *same = j->first;
+        while (same != NULL && !str_eq(same->title, title)) {
+            same = same->next;
+        }
+        if (same == NULL) {
+            report(j, (struct store_finding){ESCAPED(f->kind),
+                                             f->is_critical ? STORE_BAD : STORE_WARN, title, "",
+                                             ESCAPED(f->fix), .member = f->is_critical ? m : NULL});
         }
     }
 }
@@ -445,8 +504,10 @@ static void check_compression(struct judge *j, const struct member_view *m)
                   isnan(own->plain_bytes) ? "Upgrade it to Pintle 0.7 or later. While all members "
                                             "are up, run on its host:"
                                           : "While all members are up, run on its host:",
-                  STRINGS("echo ETCD_COMPRESS_VALUES=true | sudo tee -a /etc/default/pintle",
-                          "sudo systemctl restart pintle", ctl(j, DEFRAG)));
+                  is_made_by_up(j)
+                      ? STRINGS("sudo pintle up --compress-values", ctl(j, DEFRAG))
+                      : STRINGS("echo ETCD_COMPRESS_VALUES=true | sudo tee -a /etc/default/pintle",
+                                "sudo systemctl restart pintle", ctl(j, DEFRAG)));
             return;
         }
     }
@@ -597,6 +658,7 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
         check_reach(j, m);
         check_health(j, m);
         if (m->metrics != NULL) {
+            check_reported(j, m);
             check_certificates(j, m);
             check_compression(j, m);
             check_backups(j, m);

@@ -256,7 +256,7 @@ class OnHosts(Case):
         self.assertNotIn("--replace", self.wait_fault("unreachable", "b is")["fix"])
         a.stop()
         a.launch("recover", "--gone=b,c", "--apply").wait_ready()
-        self.assertEqual(self.faults_now(), [])
+        self.assertEqual([kind for kind, _ in self.faults_now()], ["keys-left"])
 
         b.launch("up")  # alone, it has no quorum
         self.wait_fault("former-member", b.url)
@@ -272,6 +272,8 @@ class OnHosts(Case):
         self.log_in(a)
         self.join(*self.wait_fault("former-member", b.url)["commands"], b, a)
         self.run_printed(self.wait_fault("former-member", c.url)["fix"].split("`")[1])
+        c.stop()
+        a.run("up", "--erased=c")
 
     @causes("former-member")
     def test_a_member_that_returns_after_a_restore_with_new_cas(self):

@@ -77,6 +77,10 @@ OF_THE_BUCKET = [
 ]
 
 
+APPLICATION = "pintle_application_certificate_expiry_timestamp_seconds"
+OF_UP = {"pintle_up_fault", APPLICATION}  # only a member of `pintle up` has these
+
+
 class Alerts(unittest.TestCase):
 
     @classmethod
@@ -95,13 +99,13 @@ class Alerts(unittest.TestCase):
 
         def scrape():
             lines = re.findall(r"^((\w+).*) (\S+)$", member.fetch("/metrics"), re.M)
-            missing = used - {name for _, name, _ in lines} - {"pintle_repair_steps_total"}
+            missing = used - {name for _, name, _ in lines} - {"pintle_repair_steps_total"} - OF_UP
             assert not missing, missing
             values = {series: f"{float(value):f}" for series, name, value in lines if name in used}
             return float(values[f"{OFFSITE}known"]) and values
 
         cls.healthy = wait_for(scrape, despite=AssertionError) | {
-            "up": 1, REPAIR_STEP: None, "pintle_scrub_passes_total": "0+1",
+            APPLICATION: 0, "up": 1, REPAIR_STEP: None, "pintle_scrub_passes_total": "0+1",
             "pintle_backup_local_missing_bytes": 0,  # whatever the size of this machine's disk
             "pintle_backup_last_success_timestamp_seconds": "0+60"}
 
@@ -144,6 +148,11 @@ class Alerts(unittest.TestCase):
     def test_the_last_days_of_a_certificate_are_critical(self):
         both = ["CertificateExpires a", "CertificateCritical a"]
         self.check([("two days", {EXPIRY: 2 * 86400}, {EXPIRY: 31 * 86400}, both)])
+
+    def test_an_application_is_named_once_in_its_last_30_days(self):
+        soon, late = {APPLICATION: 29 * 86400}, {APPLICATION: 31 * 86400}
+        self.check([("soon", soon, soon, ["ApplicationCertificateExpires"]),
+                    ("late", late, {}, [])])
 
     def test_the_best_informed_members_speak_for_the_bucket(self):
         self.check(OF_THE_BUCKET)

@@ -346,7 +346,7 @@ class Page(Case):
         with self.assertRaisesRegex(Refused, "database space exceeded"):
             while True:
                 put(member, "/big/a/b", "x" * 100000)
-        self.wait_text("#faults", "Alarm NOSPACE: the store has reached its quota")
+        self.wait_text("#faults", "has reached its quota of 1.0 MB")
         self.wait_text("#alarms", "Raised")
         for command in self.browser.texts("#faults code"):
             if "sudo" not in command:  # those are for the host, against the lack of compaction

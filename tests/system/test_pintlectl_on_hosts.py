@@ -147,7 +147,7 @@ class TwoHosts(unittest.TestCase):
         removed = run([f"{PINTLE}ctl", *PATIENT, "member", "remove", "b"],
                       environment={"PINTLE_STATE_DIR": str(a.state_dir)})
         self.assertRegex(removed.stdout, r"^Member +\w+ removed from cluster +\w+\n$")
-        self.assertIn('"Replace the CAs" in docs/security.md', removed.stderr)
+        self.assertIn("can still act as root", removed.stderr)
 
         (b.state_dir / "cluster").write_text("pintle-cluster 1\n")
         said = ctl(b, f"--endpoints={b.url}", "--command-timeout=100ms", "get", "k", status=1)

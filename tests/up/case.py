@@ -7,7 +7,9 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from fixtures import PATIENCE_S, wait_for  # noqa: E402
-from fixtures.up import Hosts, run  # noqa: E402
+from fixtures.process import PINTLE, Process  # noqa: E402
+from fixtures.store import READY  # noqa: E402
+from fixtures.up import Hosts, clean_environment, run  # noqa: E402
 
 # For a refusal that a command would otherwise wait 20 seconds to outlast.
 BRIEFLY = "--timeout=1s"
@@ -19,6 +21,22 @@ def set_phase(host, phase):
     """Makes the record that an interrupted command leaves."""
     record = host.state_dir / "cluster"
     record.write_text(record.read_text().replace("phase member", f"phase {phase}"))
+
+
+def forget_settings(voter, *learners):
+    """Stops the members, and takes the note of the shared settings out, which release 0.7 lacks."""
+    for host in *learners, voter:
+        host.stop()
+        record = host.state_dir / "cluster"
+        record.write_text(re.sub(r"(?m)^shared .*\n", "", record.read_text()))
+    settings = dict(re.findall(r"(?m)^(\w+)='(.*)'$", (voter.state_dir / "member.env").read_text()))
+    del settings["ETCD_STATE_DIR"]  # the member would write the note again
+    voter.process = Process([PINTLE], voter.log_path,
+                            env=clean_environment() | voter.environment | settings)
+    voter.process.wait_said(READY)
+    for note in re.findall(r"(?m)^pintle/settings.*", voter.ctl("role", "list")):
+        voter.ctl("role", "delete", note)
+    voter.stop()
 
 
 def metric(host, name):

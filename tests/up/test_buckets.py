@@ -3,7 +3,7 @@ import re
 import shutil
 import unittest
 
-from case import Case
+from case import Case, forget_settings
 from fixtures import wait_for
 from fixtures.bucket import KEY_ID, SECRET, S3Server, age_keygen
 
@@ -14,7 +14,7 @@ CHOOSE = f"--snapshot-recipients.*{PLAIN}"
 def forget_choice(path):
     """Makes the settings or the invitation of release 0.7, whose `up` lacked the flag."""
     text, count = re.subn(r"(?im)^.*snapshot.unencrypted.*\n", "", path.read_text())
-    assert count == 1
+    assert count >= 1
     path.write_text(text)
     return path
 
@@ -71,7 +71,7 @@ class Buckets(Case):
         a, b = self.a, self.b
         self.wait_upload(a.up(self.bucket, PLAIN))
         invitation = forget_choice(a.invite())
-        a.stop()
+        forget_settings(a)
         forget_choice(a.state_dir / "member.env")
         self.refuses(a, CHOOSE, "up", self.other_bucket)
         self.wait_upload(a.up(self.bucket, "--snapshot-retention=4"))
@@ -91,7 +91,7 @@ class Buckets(Case):
         a.up().stop()
         with open(a.state_dir / "member.env", "a", encoding="utf-8") as settings:
             settings.write(f"ETCD_SNAPSHOT_URL='{self.s3.url(self.prefix)}'\n")
-        self.put(a.up("--snapshot-schedule=1s"), "key")
+        self.put(a.up("--share-settings", "--snapshot-schedule=1s"), "key")
         self.wait_status(a, "no key to encrypt with")
         wait_for(lambda: a.said().count("saved scheduled") > 4, "local backups")
         self.assertIn("uploads nothing", a.said())

@@ -92,7 +92,7 @@ class OneHost(Case):
         self.assertRegex(a.said(), "=70000000 .*overrides.env, which overrides the flag")
         b = self.hosts.add("b").up("--join", a.invite())
         self.assertIn("--snapshot-retention=9\n", b.said())
-        self.assertIn("--quota-backend-bytes=70000000\n", b.said())
+        self.assertIn("--quota-backend-bytes=80000000\n", b.said())
 
     def test_bad_values_are_refused_before_anything_changes(self):
         blank, member = self.hosts.add("blank"), self.hosts.add("member").up()

@@ -133,7 +133,7 @@ class History(Case):
         self.assertEqual(metric(a, FOLLOWS_QUOTA), 1)
         a.stop()
         (a.state_dir / "overrides.env").write_text("ETCD_AUTO_COMPACTION_RETENTION=8h\n")
-        self.boot(a)
+        a.up("--share-settings")
         b = self.host("b").up("--join", a.invite())
         self.assertEqual([metric(host, FOLLOWS_QUOTA) for host in (a, b)], [0, 0])
 

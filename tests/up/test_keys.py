@@ -82,8 +82,8 @@ class Keys(Case):
     def test_the_cas_are_replaced_under_load_and_shut_out_all_that_had_the_old_ones(self):
         a, b, c, gone = self.cluster("abcd")
         old_invitation, old_shop = a.invite(), self.application(a, "shop", "--prefix=/shop/")
+        gone.stop()  # so it keeps its keys
         wait_for(lambda: a.ctl("member", "remove", "d"), despite=Failure, pause_max_s=0.5)
-        gone.process.wait_exit()
         writer = Writer([a, b, c], old_shop)
         writer.start()
         self.addCleanup(writer.ends.set)

@@ -82,7 +82,7 @@ class Restores(Case):
         self.stop(b, c)
         self.refuses(a, "silent.*: c. .*--gone b,c", "restore", wanted, "--gone=b", APPLY)
         plan = self.plan(a, wanted, "--gone=b,c")
-        for fact in f"revision {last - 1} of history {history}", shop.user, "if a majority", b.url:
+        for fact in f"revision {last - 1} of history {history}", shop.user, "only cut off", b.url:
             self.assertIn(fact, plan)
         store = a.files()["data/member/snap/store.mdb"]
         self.assertGreater(self.restore(a, wanted, "--gone=b,c"), last)
@@ -177,6 +177,8 @@ class Restores(Case):
         kept, early, late = (self.application(a, name, "--prefix=/app/")
                              for name in ("kept", "early", "late"))
         wanted = f"--to-revision={self.put(a, 'key')}"
+        snapshot = self.hosts.root / "snapshot.db"
+        a.ctl("snapshot", "save", snapshot)
         self.put(a, "later")
         a.ctl("user", "delete", early.user)
         wait_for(lambda: a.record().get("revoked"))
@@ -186,8 +188,10 @@ class Restores(Case):
         a.stop()
         blank = self.hosts.add("b")
         plan = self.plan(blank, a.backups, wanted, "--invitation", invitation, "--gone=a")
+        self.assertIn(f"users are: root, {kept.user}.", plan)  # by the end of the archived log
+        self.assertIn(f"    user {late.user}\n    user {early.user}\n", plan)
+        plan = self.plan(blank, snapshot, "--invitation", invitation, "--gone=a")
         self.assertIn(f"users are: root, {kept.user}, {late.user}.", plan)
-        self.assertIn(f"stay revoked: {early.user}.", plan)
         shutil.rmtree(a.data_dir)
         self.restore(a, wanted)
         kept.etcdctl("put", "/app/a", "1")
@@ -240,6 +244,10 @@ class Restores(Case):
                  "the upload", pause_max_s=0.5)
         a.kill()
         shutil.rmtree(a.home)
+        copy = self.hosts.add("copy")
+        copy.environment = b.environment
+        self.restore(copy, *words[:4], "--copy")
+        self.assertNotIn("SNAPSHOT_URL='s3", (copy.state_dir / "member.env").read_text())
         self.refuses(b, "--identity", "restore", *words[:2], "--gone=a", APPLY)
         self.refuses(b, "CAs of the invitation are not those of the backup", "restore",
                      bucket.url("store"), "--invitation", self.invitation_of(stranger),
@@ -337,12 +345,11 @@ class Restores(Case):
         b.up("--join", invitation)
         self.assertEqual(b.ctl("get", "key", "--consistency=s"), "key\n1\n")
 
-        # A majority that was called gone returns. No command picks one of the two clusters.
+        # A majority that was called gone returns, and serves while the new cluster is off.
+        self.stop(a, b)
         for host in c, d, e:
             host.launch("up")
         wait_for(lambda: self.put(c.wait_ready(), "split"), despite=Failure)
-        self.refuses(self.hosts.add("f"), "two clusters answer", "up", "--join", invitation)
-        self.stop(a, b)
         self.refuses(a, "not restored from this host's.*--discard", "up", "--join", invitation)
         c.stop()
         self.refuses(c, "no member with a quorum", "up", "--join", invitation, BRIEFLY,

@@ -25,12 +25,13 @@ LARGE_RUN = 150  # seeds; with fewer, a rare event may be missing by chance
 STAGES = "command", "starting", "serving"
 
 
-def play(seed, root):
+def play(seed, root, episodes):
     """One run, in namespaces of its own. Their end removes its processes, mounts and links."""
     run = story.Story(seed, root, f"{root.parent}/clock.so")
     try:
-        run.play()
+        run.play(episodes)
     finally:
+        run.note(f"CPU seconds: {sum(os.times()[:4]):.1f}")
         (root / "counts.json").write_text(json.dumps([run.counts, run.steps]))
 
 
@@ -39,7 +40,8 @@ def run_seed(seed, folder, options):
     root = folder / str(seed)
     root.mkdir()
     with open(root / "trace", "wb") as trace:
-        status = tied([*NAMESPACES, sys.executable, __file__, f"--first={seed}", f"--in={root}"],
+        status = tied([*NAMESPACES, sys.executable, __file__, f"--first={seed}", f"--in={root}",
+                       *(f"--episode={name}" for name in options.episode)],
                       stdin=subprocess.DEVNULL, stdout=trace, stderr=trace).wait()
     counts = root / "counts.json"
     counts = json.loads(counts.read_text()) if counts.exists() else ({}, {})
@@ -90,15 +92,20 @@ def main():
                                      formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--first", type=int, default=SEED, help="the first seed")
     parser.add_argument("--seeds", type=int, default=3, help="how many runs")
-    parser.add_argument("--jobs", type=int, default=7 * len(os.sched_getaffinity(0)),
+    parser.add_argument("--jobs", type=int, default=4 * len(os.sched_getaffinity(0)),
                         help="how many run side by side; they mostly wait")
+    parser.add_argument("--episode", action="append", default=[],
+                        choices=story.EPISODES | story.ALONE, metavar="NAME",
+                        help="play this episode, in place of random ones; may be repeated")
+    parser.add_argument("--until-failure", action="store_true",
+                        help="begin no more runs once one has failed")
     parser.add_argument("--verbose", action="store_true", help="print each trace, and each step")
     parser.add_argument("--keep", action="store_true",
                         help="keep the logs and disks of failed runs, or of a single run")
     parser.add_argument("--in", dest="root", type=pathlib.Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.root:
-        return play(options.first, options.root)
+        return play(options.first, options.root, options.episode)
     skip_unless_able()
     folder = pathlib.Path(tempfile.mkdtemp(prefix="pintle-seeded-")).resolve()
     seeds = range(options.first, options.first + options.seeds)
@@ -108,6 +115,8 @@ def main():
         runs = {pool.submit(run_seed, seed, folder, options): seed for seed in seeds}
         for run in concurrent.futures.as_completed(runs):
             results[runs[run]] = run.result()
+            if options.until_failure and not run.result()[0]:
+                break
     except KeyboardInterrupt:
         print("Interrupted. The counts are those of the runs that had ended.")
     finally:

@@ -20,6 +20,7 @@
 #include "tools/pintle/remote.h"
 #include "tools/pintle/server.h"
 #include "tools/pintle/start_failure.h"
+#include "tools/pintle/state/succession.h"
 
 #define ROUND_MS 1000
 #define ASK_MS 1000u
@@ -151,6 +152,7 @@ static void look(struct claim_watch *w)
     if (w->n_rounds % CLUSTER_PAUSE_ROUNDS == 0) {
         report_other_cluster(w, find_other_cluster(w, apart, n == 1));
     }
+    succession_note_caller(n == 1 ? w->other_cluster_id : 0);
     w->n_rounds++;
     if (s->config.members_move) {
         look_for_peers(w);

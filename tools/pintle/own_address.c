@@ -11,7 +11,8 @@
 #include "base/url.h"
 #include "base/url_socket.h"
 
-int own_address_bind_error(const char *host, const char *port)
+/* *out is the socket, also if it could not be bound, or -1. */
+static int bind_socket(const char *host, const char *port, int *out)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
                                    .ai_socktype = SOCK_STREAM};
@@ -21,15 +22,35 @@ int own_address_bind_error(const char *host, const char *port)
         return EINVAL;
     }
     const int on = 1;
-    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = *out = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
                  bind(fd, found->ai_addr, found->ai_addrlen) == 0;
     int error = bound ? 0 : errno;
+    freeaddrinfo(found);
+    return error;
+}
+
+int own_address_bind_error(const char *host, const char *port)
+{
+    int fd = -1;
+    int error = bind_socket(host, port, &fd);
     if (fd >= 0) {
         (void)close(fd);
     }
-    freeaddrinfo(found);
     return error;
+}
+
+int own_address_listen(const char *url)
+{
+    const char *port = NULL;
+    char *host = url_host_copy(url, &port);
+    int fd = -1;
+    if ((bind_socket(host, port, &fd) != 0 || listen(fd, SOMAXCONN) != 0) && fd >= 0) {
+        (void)close(fd);
+        fd = -1;
+    }
+    free(host);
+    return fd;
 }
 
 static bool is_wildcard(const char *address, const char *colon_port)

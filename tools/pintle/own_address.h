@@ -13,6 +13,8 @@
 /* Try to bind a socket to `host`, which is an IP address or "localhost", and close it again without
  * listening. Returns errno, or 0 on success. */
 int own_address_bind_error(const char *host, const char *port);
+/* Returns a socket that listens at `url` and is closed by exec, or -1. */
+int own_address_listen(const char *url);
 /* Whether one of `urls` is known to lead to a listener on one of the URLs in `listen`. Both lists
  * end with NULL. If this process is not `listening` yet, the port must also be free, because
  * otherwise the URL leads to another process. */

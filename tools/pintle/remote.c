@@ -57,8 +57,8 @@ static size_t on_header(char *data, size_t size, size_t n, void *arg)
     return size * n;
 }
 
-/* The answer to a request without a body, whatever its status. ERR_IO with curl's reason. */
-static enum err request(const struct peer_tls *tls, const char *url, const struct peer_ask *ask,
+/* The answer to a request, whatever its status. `body` may be NULL. ERR_IO with curl's reason. */
+static enum err request(const struct peer_tls *tls, const char *url, const struct peer_ask *ask, const char *body,
                         uint64_t timeout_ms, struct answer *out, struct err_ctx *ec)
 {
     const char *path = ask->path;
@@ -82,6 +82,9 @@ static enum err request(const struct peer_tls *tls, const char *url, const struc
     }
     (void)curl_easy_setopt(c, CURLOPT_URL, full);
     (void)curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, ask->method);
+    if (body != NULL) {
+        (void)curl_easy_setopt(c, CURLOPT_POSTFIELDS, body);
+    }
     (void)curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     (void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
@@ -114,7 +117,18 @@ static enum err get(const struct peer_tls *tls, const char *url, const char *pat
 {
     struct peer_ask ask = {.method = "GET"};
     (void)snprintf(ask.path, sizeof(ask.path), "%s", path);
-    return request(tls, url, &ask, timeout_ms, out, ec);
+    return request(tls, url, &ask, NULL, timeout_ms, out, ec);
+}
+
+bool remote_post(const struct peer_tls *tls, const char *url, const char *path, const char *body,
+                 uint64_t timeout_ms, struct bytes *out)
+{
+    struct peer_ask ask = {.method = "POST"};
+    struct answer a;
+    (void)snprintf(ask.path, sizeof(ask.path), "%s", path);
+    bool is_answered = request(tls, url, &ask, body, timeout_ms, &a, NULL) == OK && a.status == 200;
+    *out = a.body;
+    return is_answered;
 }
 
 /* --- members ------------------------------------------------------------------------------------------------------- */
@@ -285,7 +299,7 @@ bool remote_is_member(const struct peer_tls *tls, const char *url, struct wal_id
     struct answer a;
     ASSERT(peer_identity_init(&self, id.cluster_id, id.member_id, ETCD_VERSION, "") == OK);
     peer_ask_stream(&self, PEER_STREAM_MESSAGE, RAFT_NONE, &ask);
-    if (request(tls, url, &ask, timeout_ms, &a, NULL) != OK) {
+    if (request(tls, url, &ask, NULL, timeout_ms, &a, NULL) != OK) {
         return false;
     }
     bytes_deinit(&a.body);
@@ -311,7 +325,7 @@ enum remote_process remote_find_process(const struct peer_tls *tls, const char *
     peer_id_format(process_id, ask.from);
     ask.headers[ask.n_headers++] = (struct peer_header){PEER_HEADER_CLUSTER_ID, ask.cluster};
     ask.headers[ask.n_headers++] = (struct peer_header){REMOTE_HEADER_PROCESS, ask.from};
-    if (request(tls, url, &ask, timeout_ms, &a, NULL) != OK) {
+    if (request(tls, url, &ask, NULL, timeout_ms, &a, NULL) != OK) {
         return REMOTE_UNKNOWN;
     }
     bytes_deinit(&a.body);

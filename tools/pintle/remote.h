@@ -39,6 +39,10 @@ bool remote_downgrade_enabled(const struct peer_tls *tls, const char *const *url
 bool remote_is_member(const struct peer_tls *tls, const char *url, struct wal_identity id,
                       uint64_t timeout_ms);
 
+/* Whether the answer has the status 200. The caller frees its body, *out, in either case. */
+bool remote_post(const struct peer_tls *tls, const char *url, const char *path, const char *body,
+                 uint64_t timeout_ms, struct bytes *out);
+
 #define REMOTE_DIGEST_PATH "/pintle/digest"
 #define REMOTE_HEADER_PROCESS "X-Pintle-Process"
 

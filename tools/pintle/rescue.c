@@ -7,6 +7,7 @@
  * has nothing to save. It opens the port too, so that its Status can say whom it waits for.
  */
 #include "base/assert.h"
+#include "tools/pintle/sd_notify.h"
 #include "tools/pintle/server.h"
 
 #define PATIENCE_TIMEOUTS 3u /* election timeouts without a leader */
@@ -57,6 +58,9 @@ static void look(struct loop *l, struct loop_timer *t)
              F_INT("revision", engine_revision(member_engine(s->member))));
     open_port(s);
     server_start_backups(s);
+    if (keeper_restricts(s->keeper)) { /* a quorum would not help, so systemd must not wait */
+        sd_notify_ready(s->config.log);
+    }
 }
 
 void server_await_quorum(struct server *s)

@@ -222,7 +222,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     char **shown = secrets_hide_arguments(argv);
     log_info(s->config.log, "Running: ", F_STRS("args", (const char *const *)shown));
     string_list_free(shown);
-    s->keeper = keeper_open(&s->config);
+    s->keeper = keeper_open(&s->config, &s->tls);
     log_configuration(&s->config);
     find_origin(s);
     server_create_services(s);

@@ -28,7 +28,10 @@
 #include "recovery/offsite/service.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
+#include "tools/pintle/state/succession.h"
 #include "wal/repair.h"
+
+#define KEEPER_WAIT_MS 2u /* between two looks at whether the keeper has checked its promises */
 
 /* --- readiness ------------------------------------------------------------------------------------------------ */
 
@@ -76,10 +79,25 @@ void server_start_backups(struct server *s)
     }
 }
 
+static void let_clients_in(struct server *s);
+
+static void on_keeper_wait(struct loop *l, struct loop_timer *t)
+{
+    (void)l;
+    struct server *s = CONTAINER_OF(t, struct server, keeper_wait);
+    if (!s->closing) {
+        let_clients_in(s);
+    }
+}
+
 static void let_clients_in(struct server *s)
 {
+    if (!keeper_serves(s->keeper)) {
+        s->keeper_wait.fire = on_keeper_wait;
+        loop_timer_set(s->loops[0], &s->keeper_wait, loop_now_ms(s->loops[0]) + KEEPER_WAIT_MS);
+        return;
+    }
     s->serving = true;
-    keeper_serves(s->keeper);
     repair_done(s->repairs, REPAIR_RESTART, "the member serves clients again");
     etcd_server_check_data(s->etcd);
     server_serve_clients(s);
@@ -151,6 +169,17 @@ static void create_grpc(struct server *s)
     etcd_server_attach_http(s->etcd, &hc);
 }
 
+static void on_peer_request(void *arg, struct http_exchange *x, const struct http_request *r)
+{
+    struct server *s = arg;
+    const struct http_handler other = heal_peer_http(s->heal);
+    if (s->keeper == NULL || strcmp(r->path, SUCCESSION_PATH) != 0) {
+        other.handle(other.arg, x, r);
+    } else if (succession_answer(x, r)) {
+        keeper_wake(s->keeper);
+    }
+}
+
 static void create_peers(struct server *s)
 {
     const struct config *c = &s->config;
@@ -168,7 +197,7 @@ static void create_peers(struct server *s)
         .election_ms = c->election_ms,
         .spool_dir = c->snap_dir,
         .tls = &c->dial,
-        .other = heal_peer_http(s->heal),
+        .other = {.handle = on_peer_request, .arg = s},
         .members_move = c->members_move,
     };
     s->peers = peer_transport_create(&pc);
@@ -500,7 +529,8 @@ void server_run(struct server *s)
     unsigned n = s->config.n_loops;
     s->threads = xcalloc(n, sizeof(*s->threads));
     server_catch_signals(s);
-    keeper_start(s->keeper, s->member, s->metrics, s->origin.cluster_id, s->origin.member_id);
+    keeper_start(s->keeper, s->member, s->etcd, s->metrics, s->origin.cluster_id,
+                 s->origin.member_id);
     peer_transport_start(s->peers);
     thread_start(&s->peer_thread, "peers", loop_main, s->peer_loop);
     log_info(s->config.log, "now serving peer/client/metrics",

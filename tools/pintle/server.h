@@ -61,6 +61,7 @@ struct server {
     bool lingers;              /* that timer is set */
     bool drained;              /* the clients have gone meanwhile */
     struct loop_timer rescue;  /* until a quorum is found, or given up on */
+    struct loop_timer keeper_wait; /* until the keeper has decided whom to admit */
     struct loop_timer backup_tick;
     struct confirmation confirmation;
     int signal;  /* that ended us; 0: none yet */

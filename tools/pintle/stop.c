@@ -51,6 +51,7 @@ static void close_down(struct server *s, uint64_t grace_ms)
     s->closing = true;
     log_info(s->config.log, "closing etcd server", F_STR("name", s->config.name), F_STR("data-dir", s->config.data_dir));
     loop_timer_clear(s->loops[0], &s->rescue);
+    loop_timer_clear(s->loops[0], &s->keeper_wait);
     loop_timer_clear(s->loops[0], &s->backup_tick);
     loop_timer_clear(s->loops[0], &s->confirmation.timer);
     if (!s->lingers) { /* an operator often stops a member right after its removal */

@@ -213,8 +213,8 @@ int member_remove_run(struct ctl *ctl)
     print_done(ctl, &r->base, request.id, "removed from", r->header);
     if (r->hostkeepskeys) {
         (void)fflush(stdout);
-        (void)fputs("Warning: the removed host keeps the keys of the cluster's CAs, and so can still act as root. Unless "
-                    "you erase its state directory, follow \"Replace the CAs\" in docs/security.md.\n",
+        (void)fputs("A running member erases its keys now. Otherwise its host can still act as root, and `pintlectl status` "
+                    "says what to do.\n",
                     stderr);
     }
     etcdserverpb__member_remove_response__free_unpacked(r, NULL);

@@ -353,6 +353,21 @@ static void a_store_near_its_quota_gets_the_remedy_of_its_mode(void **state)
     }
 }
 
+static void a_quota_alarm_names_its_member_and_a_fix_that_fits(void **state)
+{
+    const char *const alarms[][4] = {
+        {"!memberID:11 alarm:NOSPACE", "", "b has reached its quota of 1.0 MB", "old revisions"},
+        {"!memberID:11 alarm:NOSPACE", "quota 5000", "b has reached", "Give b the same"},
+        {"!memberID:255 alarm:NOSPACE", "", "the removed member ff", "has stayed"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(alarms); i++) {
+        const struct store_finding *f =
+            store_findings_of(*state, view_of(*state, STRINGS(alarms[i][0], alarms[i][1])));
+        assert_non_null(strstr(f->title, alarms[i][2]));
+        assert_non_null(strstr(f->fix, alarms[i][3]));
+    }
+}
+
 static void a_learner_that_refuses_the_login_has_its_own_fix(void **state)
 {
     const struct store_view *view = view_of(*state, STRINGS("", "failure 3"));
@@ -412,6 +427,7 @@ int main(void)
         cmocka_unit_test(no_host_is_told_to_join_its_own_cluster),
         cmocka_unit_test(turning_on_compaction_discards_no_recent_history),
         cmocka_unit_test(a_store_near_its_quota_gets_the_remedy_of_its_mode),
+        cmocka_unit_test(a_quota_alarm_names_its_member_and_a_fix_that_fits),
         cmocka_unit_test(a_learner_that_refuses_the_login_has_its_own_fix),
         cmocka_unit_test(a_members_own_url_comes_before_a_shared_one),
         cmocka_unit_test(an_address_in_a_command_is_one_word),

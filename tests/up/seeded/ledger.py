@@ -1,55 +1,31 @@
-"""A writer for each host, and the record of the writes that were acknowledged."""
+"""A client for each host, and the record of what the hosts have acknowledged and admitted."""
 import collections
 import itertools
-import ssl
 import threading
+import time
 
-import raw_http2
+from . import client
 
-CALL_S, PAUSE_S = 3, 0.25
-X509_V_FLAG_NO_CHECK_TIME = 0x200000  # the test does not see the hosts' false clock
+PAUSE_S = 0.2
+PREFIX, PREFIX_END = b"/w/", b"/w0"
 
-Write = collections.namedtuple("Write", "cluster revision key")
-
-
-def read_varint(data, at):
-    number = 0
-    for shift in itertools.count(0, 7):
-        number |= (data[at] & 127) << shift
-        at += 1
-        if data[at - 1] < 128:
-            return number, at
-
-
-def read_fields(data):
-    """The fields of a protobuf message that has only numbers, strings and messages."""
-    fields, at = {}, 0
-    while at < len(data):
-        tag, at = read_varint(data, at)
-        value, at = read_varint(data, at)
-        if tag & 7 == 2:
-            value, at = data[at:at + value], at + value
-        fields[tag >> 3] = value
-    return fields
-
-
-def connect(machine):
-    """As root, with the files that the host has now."""
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    tls.check_hostname = False
-    tls.verify_flags |= X509_V_FLAG_NO_CHECK_TIME
-    tls.set_alpn_protocols(["h2"])
-    with machine.files_lock:
-        tls.load_verify_locations(machine.state_dir / "client-ca.crt")
-        tls.load_cert_chain(machine.state_dir / "root.crt", machine.state_dir / "root.key")
-    return raw_http2.Connection(machine.port, timeout=CALL_S, tls=tls, host=machine.address)
+Write = collections.namedtuple("Write", "cluster revision key sent_s")
+# The client with the identity `tls` may read `key`, until pintlectl runs with the words `ending`.
+Right = collections.namedtuple("Right", "name tls key ending")
 
 
 class Ledger:
-    """Each key is written once. `writes` has a list for each host, in the order of the answers."""
+    """Each key is written once. `writes` has a list for each host, in the order of the answers.
+
+    Before each connection, a client tries the rights that have ended. So it tries them at the first
+    moment at which a starting member answers.
+    """
 
     def __init__(self):
         self.writes, self.threads, self.errors = {}, [], []
+        self.application = None  # the writers' identity; until there is one, each host's root
+        self.ended = ()  # rights
+        self.breaches = []  # the hosts that have admitted one of those, each with its name
         self.ends = threading.Event()
 
     def add_writer(self, machine):
@@ -58,29 +34,43 @@ class Ledger:
         self.threads[-1].start()
 
     def write(self, machine):
-        keys = (f"/w/{machine.address}/{n}".encode() for n in itertools.count())
+        keys = (PREFIX + f"{machine.url}/{n}".encode() for n in itertools.count())
         while not self.ends.wait(PAUSE_S):
             try:
-                if machine.is_ready():
-                    with connect(machine) as connection:
-                        while not self.ends.wait(PAUSE_S) and not connection.closed:
-                            self.put(machine, connection, next(keys))
+                if machine.is_running():
+                    self.try_ended_rights(machine)
+                    self.write_while_connected(machine, keys)
             except OSError:
                 pass  # the outcome of this write is unknown, so either is right
             except Exception as error:
                 self.errors.append(error)
 
-    def put(self, machine, connection, key):
-        request = b"".join(bytes([tag, len(key)]) + key for tag in b"\x0a\x12")  # key and value
-        response = connection.call("/etcdserverpb.KV/Put", raw_http2.message(request))
-        if response.status()[0] == 0:
-            header = read_fields(read_fields(response.data[5:])[1])
-            self.writes[machine].append(Write(header[1], header[3], key))
-        elif response.status()[0] is None:
-            raise ConnectionResetError()
+    def write_while_connected(self, machine, keys):
+        application = self.application
+        with client.connect(machine, application or client.root_of(machine)) as connection:
+            while application is self.application and not connection.closed:
+                key, sent_s = next(keys), time.monotonic()
+                answer = client.call(connection, "KV/Put", client.strings(key, key))
+                if answer.code == client.OK:
+                    header = client.read_fields(answer.fields[1][0])
+                    self.writes[machine].append(Write(*header[1], *header[3], key, sent_s))
+                if self.ends.wait(PAUSE_S):
+                    return
+
+    def try_ended_rights(self, machine):
+        ended = self.ended
+        for right in ended:
+            # The operator may have given the right back while the request was under way.
+            if client.read(machine, right.tls, right.key).code == client.OK and ended is self.ended:
+                self.breaches.append((machine, right.name))
 
     def all(self):
         return [write for writes in list(self.writes.values()) for write in list(writes)]
+
+    def forget_since(self, moment_s):
+        """All members must be stopped."""
+        for writes in self.writes.values():
+            writes[:] = [write for write in writes if write.sent_s < moment_s]
 
     def close(self):
         self.ends.set()

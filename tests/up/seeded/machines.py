@@ -135,9 +135,6 @@ class Machine(Host):
             self.spawn([*self.prefix, PINTLE], settings_of(self))
         return has_settings
 
-    def is_running(self):
-        return self.process is not None and self.process.poll() is None
-
     def is_ready(self):
         return self.is_running() and READY in self.said()
 
@@ -197,6 +194,25 @@ class Machine(Host):
                 if folder.exists():
                     shutil.rmtree(folder)
             self.sync()
+
+    def private_keys(self):
+        """The files that have one. No store or backup does, which test_keys.py checks."""
+        def has_one(path):
+            with contextlib.suppress(FileNotFoundError, IsADirectoryError):
+                return b"PRIVATE KEY" in path.read_bytes()
+        return [path.name for path in self.state_dir.rglob("*") if has_one(path)]
+
+    def copy_store(self, name):
+        subprocess.run(["cp", "-a", "--sparse=always", self.data_dir / "member", self.var / name],
+                       check=True)
+
+    def swap_store(self, other):
+        """Exchanges the stopped member's store with the one in the folder `other`."""
+        live, between = self.data_dir / "member", self.var / "between"
+        live.rename(between)
+        other.rename(live)
+        between.rename(other)
+        self.sync()
 
     def sync(self):
         subprocess.run(["sync", "--file-system", self.var], check=True)

@@ -1,10 +1,12 @@
 """Polling for runs that share the cores with many others. Most conditions start a program, so the
 pauses are long from the start."""
+import os
 import time
 
 import fixtures
 
-PATIENCE_S = 2 * fixtures.PATIENCE_S
+# The hunt for a planted fault shortens it, because many of those show only as a wait without end.
+PATIENCE_S = int(os.environ.get("PINTLE_SEEDED_PATIENCE_S", 2 * fixtures.PATIENCE_S))
 
 
 def wait_for(condition, what="the condition", despite=(), pause_s=0.1):

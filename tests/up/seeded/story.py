@@ -1,16 +1,28 @@
 """What an operator does with the hosts of one run, and what happens to them."""
-import re
 import shutil
+import time
 
-from .polling import wait_for, wait_to_pass
-from .world import CHOICES, FAULTS, PLAN, STEPS, World
+from fixtures import PINTLE, Process
+from fixtures.store import READY
+from fixtures.up import run
+
+from . import client, disasters, key_episodes
+from .polling import wait_for
+from .promises import NO_LOSS, NO_WAY_BACK, SAME_SETTINGS, SOUND, require, require_soon
+from .routine import TIMEOUT
+from .world import FAULTS, STEPS
 
 # Rare heartbeats save CPU. A peer's handshake may take one second more than the election timeout,
 # and on a very busy machine a leader with four new learners needs that.
 SETTINGS = "--heartbeat-interval=300", "--election-timeout=2000"
-TIMEOUT = "--timeout=3s"
 RENEWAL_STEPS = 12  # three certificates, each written, synced and renamed, and their folder synced
 ISSUED = "issued the certificates of this member"
+
+# The weight of each episode. Those of the second table play before the first host has peers.
+EPISODES = {"grow": 1, "renew": 2, "empty_disk": 3, "replace": 2, "remove": 2, "replace_cas": 3,
+            "lose_record": 1, "restore": 5, "recover": 3, "race": 3, "change_setting": 2,
+            "race_settings": 1, "old_stores": 2, "stranger": 2, "disable_auth": 1}
+ALONE = {"lose_only_disk": 1, "old_stores": 1, "open_store": 1}
 
 # A large run fails unless each of these has happened.
 EVENTS = [
@@ -19,36 +31,43 @@ EVENTS = [
     "an interrupted command is repeated", "the service starts before a command is repeated",
     "a power-off loses a file that was not synced",
     "several hosts join at once", "an old invitation joins a host",
-    "an invitation with replaced CAs is refused",
+    "an invitation has an outdated setting",
     "the data is erased", "the keys are erased", "the whole disk is erased",
-    "the only member's data is erased", "a replaced host returns",
-    "a restore refuses while old members answer", "a restore goes to a revision",
-    "a restore runs on a blank host", "a restore follows another",
-    "a restore repeats a revocation", "a repeated restore only starts the member",
-    "a plan gives up acknowledged writes", "an old majority takes writes beside the new cluster",
-    "a host that was called gone returns", "two clusters reach each other",
+    "the only member's data is erased",
+    *(f"a right ends by {words}"
+      for words in ("user delete", "user revoke-role", "role revoke-permission")),
+    "old stores are put back on one member", "old stores are put back on all members",
+    "a store without authentication arrives", "an administrator turns authentication off",
+    "a host misses a setting", "two hosts change a setting at once",
+    "a stranger is founded", "a copy is restored",
+    *key_episodes.EVENTS, *disasters.EVENTS,
 ]
 
 
-class Story(World):
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.invitations = []  # with the current CAs, the oldest first: (path, revoked users)
-        self.dead_invitation = None  # with CAs that were replaced
-        self.history = None  # of the cluster before the last restore
-        self.last_shared = 0  # the last revision that it had acknowledged before its partition
+class Story(key_episodes.KeyEpisodes, disasters.Disasters):
+    def draw(self, weights, n):
+        return self.random.choices([*weights], [*weights.values()], k=n)
 
-    def play(self):
+    def play(self, chosen=None):
+        """`chosen` names the episodes, in place of random ones."""
+        alone = self.draw(ALONE, self.chance(0.25))
+        later = self.draw(EPISODES, 1 + self.chance(0.4))
+        if chosen:
+            alone, later = ([name for name in chosen if (name in EPISODES) == has_peers]
+                            for has_peers in (False, True))
+        # Each run needs its cluster, and a fault on the way costs as much as a short episode.
+        self.has_faults = bool(alone) or (not chosen and self.chance(0.3))
         self.found()
-        episodes = {self.grow: 1, self.renew: 3, self.empty_disk: 3, self.replace: 3,
-                    self.restore: 4, self.recover: 3, self.replace_cas: 3}
-        n_episodes = 2 if self.chance(0.25) else 1
-        for episode in self.random.choices([*episodes], [*episodes.values()], k=n_episodes):
-            self.note(f"--- {episode.__name__}")
-            episode()
-            self.settle()
+        self.play_episodes(alone)
+        n_hosts, = self.draw({3: 14, 4: 1, 5: 4 if "replace_cas" in later else 1}, 1)
+        self.join([self.add_machine() for _ in range(n_hosts - 1)])
+        self.check_sound()
+        self.has_faults = True
+        self.play_episodes(later)
         self.ledger.close()
+        self.check_one_cluster()
         self.check_writes()
+        self.check_breaches()
         for machine in self.network.machines:
             machine.kill()  # it also fails the run if the member has crashed
         writes = self.ledger.all()
@@ -58,48 +77,11 @@ class Story(World):
         if any(w.revision > self.kept_until.get(w.cluster, w.revision) for w in writes):
             self.count("a plan gives up acknowledged writes")
 
-    def others(self, host):
-        return [other for other in self.members if other is not host]
-
-    # Invitations and users.
-
-    def invite(self, host):
-        path = self.root / f"invitation-{self.counts['invitations']}"
-        self.counts["invitations"] += 1
-        self.retry(host, "invite", "--out", path)
-        self.invitations.append((path, list(self.revoked)))
-        return path
-
-    def join_words(self, host, contact):
-        """The command for `host`, with a new invitation from the member `contact`, or with the
-        oldest one. That one lists members which may be gone, so it may need --endpoints."""
-        if self.dead_invitation is not None and not host.state_dir.exists():
-            self.refuses(host, "the members have other CAs", "up", "--join", self.dead_invitation,
-                         f"--endpoints={contact.address}", TIMEOUT)
-            self.count("an invitation with replaced CAs is refused", host)
-        if not self.chance(0.3) or not self.invitations:
-            return "up", "--join", self.invite(contact), TIMEOUT
-        self.count("an old invitation joins a host", host)
-        voters = [m.address for m in self.others(host)]
-        return "up", "--join", self.invitations[0][0], f"--endpoints={','.join(voters)}", TIMEOUT
-
-    def add_user(self):
-        said = self.retry(self.members[0], "invite", "--user=shop", "--prefix=/shop/",
-                          "--days=3650", "--out", self.root / f"shop-{self.counts['users']}")
-        self.counts["users"] += 1
-        self.users.append(re.search(r"for the user (\S+)\.", said)[1])
-
-    def revoke(self, user):
-        """A host promises to repeat only the revocations that it has recorded."""
-        def is_deleted():
-            self.members[0].ctl("user", "delete", user, status=None)
-            return user not in self.ask(self.members[0], "user", "list")["users"]
-        wait_for(is_deleted, f"{user} to go")
-        for host in self.members:
-            wait_for(lambda: user in host.record().get("revoked", []), f"the record of {host}")
-            host.sync()
-
-    # Episodes.
+    def play_episodes(self, names):
+        for name in names:
+            self.note(f"--- {name}")
+            getattr(self, name)()
+            self.check_sound()
 
     def found(self):
         host = self.add_machine()
@@ -107,29 +89,12 @@ class Story(World):
         self.begin_cluster(host)
         assert served <= {self.cluster}, "the repeated `up` has founded another cluster"
         self.invite(host)
-        self.add_user()
-        self.add_user()
-        if self.chance(0.1):
-            self.await_backup(host)
-            host.stop()
-            self.erase(host, host.data_dir)
-            self.count("the only member's data is erased")
-            self.refuses(host, "never founds an empty cluster", "up")
-            self.rebuild("restore", host, [])
-        self.join([self.add_machine() for _ in range(self.random.choice([2, 2, 2, 2, 2, 2, 3, 4]))])
-        self.settle()
+        self.invite_writer()
+        if self.chance(0.5):
+            self.quota = self.new_quota()
+            self.restart(host, f"--quota-backend-bytes={self.quota}")
 
-    def join(self, hosts, name="join", more=()):
-        """All at once. The first of them, or a member, meets a fault."""
-        commands = {host: (*self.join_words(host, self.members[0]), *more) for host in hosts}
-        if len(hosts) > 1:
-            self.count("several hosts join at once", hosts)
-        for host in hosts[1:]:
-            host.launch(*commands[host])
-        self.interrupt(name, hosts[0], *commands[hosts[0]], bystanders=self.members)
-        for host in hosts[1:]:
-            self.finish(host, *commands[host])
-        self.members = [*self.members, *hosts]
+    # Hosts and disks.
 
     def grow(self):
         self.join([self.add_machine() for _ in range(self.random.randint(1, 2))])
@@ -150,12 +115,14 @@ class Story(World):
             self.finish(member, "up")
             member.process.wait_until(lambda: member.process.log().count(ISSUED) > n, "a renewal")
 
-    def take_out(self):
-        """Powers a random member off, and returns it."""
-        host = self.random.choice(self.members)
-        self.members = self.others(host)
-        self.power_off(host)
-        return host
+    def lose_only_disk(self):
+        host, = self.members
+        self.await_backup(host)
+        host.stop()
+        self.erase(host, host.data_dir)
+        self.count("the only member's data is erased")
+        self.refuses(host, "never founds an empty cluster", "up")
+        self.rebuild("restore", host, [])
 
     def empty_disk(self):
         host = self.take_out()
@@ -163,7 +130,7 @@ class Story(World):
             ("the data is erased", [host.data_dir]),
             ("the keys are erased", [host.state_dir]),
             ("the whole disk is erased", [host.data_dir, host.state_dir, host.backups])])
-        member_id = host.record()["self"]
+        member_id, = host.record()["self"]
         self.erase(host, *folders)
         self.count(event, host)
         if folders == [host.data_dir] and self.chance(0.7):
@@ -173,158 +140,136 @@ class Story(World):
             if folders == [host.state_dir]:
                 self.refuses(host, "holds data that `pintle up` did not make", "up")
             self.join([host], "heal")
-        assert host.record()["self"] == member_id, f"{host} has not healed under its id"
+        assert host.record()["self"] == [member_id], f"{host} has not healed under its id"
+        # The cluster cannot tell this host from another that has taken its address.
+        if any(fault["kind"] == "keys-left" for fault in self.faults(host)):
+            assert host.state_dir in folders
+            self.retry(host, "up", f"--erased={host.name}")
 
-    def replace(self):
-        lost = self.take_out()
-        host = self.add_machine(lost.name)
-        self.refuses(host, "add --replace", *self.join_words(host, self.members[0]))
-        self.join([host], "replace", ["--replace"])
-        if self.chance(0.5):
-            self.count("a replaced host returns", lost)
-            lost.launch("up").process.wait_exit(good=(0, 1))
-            self.refuses(lost, "was removed from its cluster", "up")
+    def stranger(self):
+        """A second cluster appears on a blank host, and a member is told to join it."""
+        host, member = self.add_machine(), self.random.choice(self.members)
+        words = ("up",)
+        if is_copy := self.chance(0.5):
+            self.await_backup(member)
+            backups = shutil.copytree(member.backups, host.var / "copied")
+            words = "restore", "--copy", backups, "--apply"
+        self.count("a copy is restored" if is_copy else "a stranger is founded", host)
+        self.finish(host.launch(*words), *words)
+        self.check_sound()
+        self.retry(host, "invite", "--out", invitation := self.root / f"invitation-{host.name}")
+        member.stop()
+        self.refuses(member, "member remove", "up", "--join", invitation, TIMEOUT,
+                     f"--discard={member.record()['history'][-1]}", claim=NO_LOSS)
+        host.kill()
+        stores = set(member.data_dir.iterdir())
+        words = "up", "--join", self.oldest_invitation(member), TIMEOUT, \
+            f"--endpoints={self.others(member)[0].address}"
+        self.finish(member.launch(*words), *words)
+        require(stores == set(member.data_dir.iterdir()), NO_LOSS, f"{member} has left its store")
 
-    def replace_cas(self):
-        hosts = self.random.sample(self.members, len(self.members))
-        self.dead_invitation = self.invitations[0][0]
+    # Access.
 
-        def restart(name, host, flag, is_struck):
-            host.stop()
-            if is_struck:
-                self.interrupt(name, host, "up", flag, TIMEOUT, bystanders=self.others(host))
-            else:
-                self.finish(host.launch("up", flag, TIMEOUT), "up", flag, TIMEOUT)
-
-        restart("new-cas", hosts[0], "--new-cas", True)
-        self.invitations = []
-        invitation = self.invite(hosts[0])
-        struck = self.random.choice(hosts[1:])
-        for host in hosts[1:]:
-            restart("cas-from", host, f"--cas-from={invitation}", host is struck)
-        struck = self.random.choice(hosts)
+    def old_stores(self):
+        """One member, or all, return to a copy from before a right has ended."""
+        hosts = self.members if self.chance(0.5) else [self.random.choice(self.members)]
+        are_all, name = hosts == self.members, f"copy-{self.counts['applications']}"
+        right = self.grant()
+        self.check_step()
         for host in hosts:
-            restart("drop-old-cas", host, "--drop-old-cas", host is struck)
-        self.invitations = []  # that one still has the old CAs' certificates
-        self.invite(hosts[0])
-        blank = self.add_machine()
-        self.join_words(blank, hosts[0])
+            host.stop()
+        for host in hosts:
+            host.copy_store(name)
+        copied_s = time.monotonic()
+        self.start(*hosts)
+        self.withdraw(right)
+        for host in hosts:
+            host.stop()
+        self.count(f"old stores are put back on {'all members' if are_all else 'one member'}")
+        for host in hosts:
+            self.marked.pop(host, None)
+            host.swap_store(host.var / name)
+        if are_all:
+            self.ledger.forget_since(copied_s)
+        for host in hosts[1:]:
+            assert host.boot()
+        self.interrupt("old store", hosts[0], "up")
 
-    # Restores.
+    def open_store(self):
+        """`pintleutl` restores a snapshot without users on the only member. That is then undone."""
+        host, = self.members
+        url, snapshot, store = "http://127.0.0.1:2379", self.root / "open.db", host.var / "open"
+        plain = Process([PINTLE, f"--data-dir={self.root}/open"], self.root / "open.log")
+        plain.wait_said(READY)
+        run([f"{PINTLE}ctl", f"--endpoints={url}", "snapshot", "save", snapshot])
+        plain.kill()
+        run([f"{PINTLE}utl", "snapshot", "restore", snapshot, f"--data-dir={store}",
+             f"--name={host.name}", f"--initial-cluster={host.name}={host.peer_url}",
+             f"--initial-advertise-peer-urls={host.peer_url}"])
+        self.count("a store without authentication arrives")
+        host.stop()
+        host.swap_store(store / "member")
+        assert host.boot()
+        self.await_refusal(host, NO_WAY_BACK)
+        self.as_root(host, "KV/Range", client.strings(b"key"))
+        self.await_fault(host, NO_WAY_BACK, "auth-off")
+        host.stop()
+        host.swap_store(store / "member")
+        self.start(host)
 
-    def await_backup(self, host):
-        wait_for(lambda: list(host.backups.glob("*.db.zst")), f"a backup of {host}")
+    def disable_auth(self):
+        """It takes effect, even across a restart, so that each certificate has every right."""
+        host, ended = self.random.choice(self.members), self.ledger.ended
+        self.count("an administrator turns authentication off")
+        self.ledger.ended = ()
+        wait_for(lambda: host.pintlectl("auth", "disable", status=None).returncode == 0)
+        self.restart(self.random.choice(self.members))
+        self.check_step()
+        for member in self.members:
+            require_soon(lambda: client.read(member, self.ledger.application, b"key").code
+                         != client.OK, SOUND, f"{member} to admit all")
+        self.await_fault(host, NO_WAY_BACK, "auth-off")
+        wait_for(lambda: host.pintlectl("auth", "enable", status=None).returncode == 0)
+        self.await_writes()
+        self.ledger.ended = ended
 
-    def restore(self):
+    # Settings.
+
+    def change_setting(self):
         host = self.random.choice(self.members)
-        self.await_backup(host)
-        said = host.run("restore", status=1)
-        assert "old members still answer" in said, said
-        self.count("a restore refuses while old members answer")
-        words = []
-        if self.chance(0.4):
-            words = [f"--to-revision={PLAN.search(said)[1]}"]
-            self.count("a restore goes to a revision", words)
-        self.after_disaster("restore", host, words)
+        self.quota, self.unchanged = self.new_quota(), set(self.others(host))
+        self.restart(host, f"--quota-backend-bytes={self.quota}", name="setting")
+        self.spread_setting()
 
-    def recover(self):
-        self.after_disaster("recover", self.random.choice(self.members), [])
+    def race_settings(self):
+        """Either quota may win. In a cluster of three, both commands run without a quorum."""
+        quotas = {host: self.new_quota() for host in self.random.sample(self.members, 2)}
+        self.count("two hosts change a setting at once", quotas)
+        commands = {host: ("up", f"--quota-backend-bytes={quotas[host]}") for host in quotas}
+        for host in quotas:
+            host.stop()
+        for host in [host.launch(*words) for host, words in commands.items()]:
+            self.finish(host, *commands[host])
+        self.await_writes()
 
-    def after_disaster(self, verb, survivor, words):
-        """The other members are stopped, lose their power, or run on behind a partition."""
-        if self.users:
-            self.revoked.append(self.users.pop())
-            self.revoke(self.revoked[-1])
-        gone, host = self.others(survivor), survivor
-        self.last_shared = max(w.revision for w in self.ledger.all() if w.cluster == self.cluster)
-        self.network.split(gone)
-        fate = self.random.choice(["run on", "run on", "stop", "lose power", "differ"])
-        for other in gone:
-            own = self.random.choice(["run on", "stop", "lose power"]) if fate == "differ" else fate
-            self.note(f"{other} will {own}")
-            if own == "stop":
-                other.kill()
-            elif own == "lose power":
-                self.power_off(other)
-        survivor.kill()
-        known = self.revoked
-        if verb == "restore" and self.chance(0.3):
-            gone, host = self.members, self.add_machine()
-            self.network.split(gone)
-            shutil.copytree(survivor.backups, host.var / "copied")
-            host.sync()
-            invitation, known = self.random.choice(self.invitations)
-            words = [host.var / "copied", f"--invitation={invitation}", *words]
-            self.count("a restore runs on a blank host", host)
-        said = self.rebuild(verb, host, words)
-        if "These stay revoked" in said:
-            self.count("a restore repeats a revocation")
-        for user in set(self.revoked) - set(known):  # the plan tells the operator to delete these
-            if user in re.search(r"The users are: .*", said)[0]:
-                self.count("a plan lists a user that its invitation did not know to be revoked")
-                self.revoke(user)
-        self.check_users()
-        self.check_writes()
-        self.bring_back(gone)
-        discard = re.findall(r"its peers will need --discard (\w+)", said)[-1:]
-        for other in gone:
-            other.kill()
-            self.mark_store(other)
-            if host is not survivor and not discard and PLAN.findall(said)[-1][1] != self.history:
-                discard = [self.history]  # a blank host cannot know of its peers' later history
-        self.random.shuffle(gone)
-        self.join(gone, "rejoin", [f"--discard={self.history}"] if discard else [])
+        def winners():
+            return set(self.members) - self.named_as_different()
+        found = wait_for(lambda: len(hosts := winners()) == 1 and hosts, "one winner", pause_s=1)
+        require(found <= set(quotas), SAME_SETTINGS, f"neither command has changed {found}")
+        self.quota, self.unchanged = quotas[next(iter(found))], set(self.members) - found
+        self.spread_setting()
 
-    def rebuild(self, verb, host, words):
-        """Restores or recovers on `host`, and notes what the plan gives up. Returns the output."""
-        self.history = self.members[0].record()["history"][-1]
-        if self.kept_until:
-            self.count("a restore follows another")
-        own_writes = [w.revision for w in self.ledger.writes[host] if w.cluster == self.cluster]
-        former, offset = set(self.clusters), host.log_path.stat().st_size if host.process else 0
-        names = ",".join(sorted({machine.name for machine in self.network.machines}))
-        self.mark_store(host)
-        served, first = self.interrupt(verb, host, verb, *words, f"--gone={names}", "--apply")
-        said = host.process.log(offset)
-        if "so it only starts the member" in said:
-            self.count("a repeated restore only starts the member")
-        # Of several plans for one history, only the last one was carried out.
-        plans = {history: int(revision) for revision, history in PLAN.findall(said)}
-        kept = min(plans.values())
-        if verb == "recover":
-            assert kept >= max(own_writes), f"{host} had acknowledged {max(own_writes)}"
-            # A leader's log may end with entries that no other member has received. The others then
-            # give the same revisions to writes of their own, which this host never receives.
-            kept = min(kept, max(self.last_shared, *own_writes))
-        for cluster in former:
-            self.kept_until[cluster] = min(kept, self.kept_until.get(cluster, kept))
-        for word in words:
-            assert not str(word).startswith("--to-revision=") or word == f"--to-revision={kept}"
-        self.begin_cluster(host)
-        # A command that had made all of its changes may be run again, and then is a new restore.
-        for cluster in served - former - {self.cluster}:
-            assert CHOICES in first, "the repeated command has dropped the restored cluster"
-            self.clusters.add(cluster)
-            self.kept_until[cluster] = max(plans.values())
-        self.check_marked()
-        return said
-
-    def bring_back(self, gone):
-        """The hosts that were called gone return with their data, and form their old cluster."""
-        new = self.members[0]
-        wait_to_pass(lambda: self.check_status(new), "`status` to pass")
-        before = {host: len(self.ledger.writes[host]) for host in gone}
-        for host in gone:
-            if not host.is_running():
-                self.count("a host that was called gone returns", host)
-                host.launch("up")
-        if 2 * len(gone) > len(gone[0].record()["member"]):
-            for host, n in before.items():
-                write = host.process.wait_until(lambda: self.ledger.writes[host][n:], "a write")[-1]
-                assert write.cluster != self.cluster, f"{host} has followed the restore by itself"
-            self.count("an old majority takes writes beside the new cluster")
-        self.network.split([])
-        self.count("two clusters reach each other")
-
-        # The old cluster may know nothing of the new one, so the new one has to report it.
-        wait_to_pass(lambda: self.check_status(new, passes=False), "`status` to fail")
+    def spread_setting(self):
+        """`up` without flags mends each member. A reboot does not have to."""
+        self.check_step()
+        hosts = [host for host in self.members if host in self.unchanged]
+        self.random.shuffle(hosts)
+        for host in hosts:
+            if host is hosts[-1]:
+                self.count("a host misses a setting", host)
+                host.kill()
+                assert host.boot()
+                self.check_step()
+            self.restart(host)
+            self.unchanged.remove(host)
+            self.check_step()

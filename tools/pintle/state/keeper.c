@@ -10,40 +10,66 @@
 #include <unistd.h>
 
 #include "api/tls/pki.h"
+#include "base/files.h"
 #include "base/linked.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 #include "base/thread.h"
 #include "base/url.h"
 #include "engine/history_name.h"
+#include "tools/pintle/state/erase.h"
+#include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
+#include "tools/pintle/state/shared.h"
+#include "tools/pintle/tls.h"
 
 #define LOOK_MS 1000
 #define KEYS_LOOK_S 60        /* how often the certificate files are checked */
 #define COMPLAINT_PAUSE_S 600 /* least time between two logged failures */
 
+static const struct guard *const guards[] = {
+    &guard_follow,
+
+    &guard_succession,
+
+    &guard_access,
+
+    &guard_settings,
+
+    &guard_alarms,
+
+    &guard_custody,
+
+    &guard_applications,
+};
+
 struct keeper {
     struct config *config;
     const char *dir;
-    struct member *member; /* NULL before keeper_start */
+    const struct server_tls *tls; /* open from keeper_start on */
+    struct member *member;        /* NULL before keeper_start */
     struct metrics *metrics;
     pthread_t thread;
     int wake_fd;
+    struct etcd_server *etcd;
     _Atomic bool serves, stops;
+    _Atomic bool has_decided; /* a current round has ended */
+    _Atomic(enum admission) admits;
     uint64_t applied_auth_revision; /* member loop only */
 
     /* The remaining fields belong to the keeper's thread while it runs, and otherwise to the main
      * thread. */
-    struct arena *arena; /* owned; holds the next three */
+    struct arena *arena; /* owned; holds the next two */
     struct host_record record;
     const char *text;          /* `record` in its file format */
-    const char *const *gone;   /* client URLs of the members that a restore has left behind */
-    uint64_t auth_revision;    /* of the auth store, when users and roles were last read */
-    struct arena *users_arena; /* owned; holds `users` */
-    const char *const *users;  /* the names of all users at `auth_revision` */
-    bool is_saved;             /* the record's file holds `text` */
-    bool has_keys;             /* this process has written the TLS files */
+    uint64_t auth_revision;    /* of the auth store, when `names` was read */
+    struct arena *names_arena; /* owned; holds `names` */
+    struct auth_names names;
+    void *states[ARRAY_LEN(guards)]; /* owned */
+    struct arena *round_arena;       /* owned; that of the last round, which holds `gauges` */
+    const struct round_gauge *gauges;
+    bool has_keys; /* this process has written the TLS files, from the present CAs */
     int64_t keys_looked_s, complained_s;
 };
 
@@ -84,6 +110,7 @@ static void renew_if_due(struct keeper *k, struct arena *a)
      * forward or a tunnel. */
     const char *const *further =
         string_list_union(a, k->record.tls_sans, STRINGS("localhost", "127.0.0.1", "::1"));
+    further = string_list_union(a, further, shared_names_of(a, shared_newest(k->record.shared)));
     const struct member_names names = {c->name, hosts_of(a, c->advertise_client, further),
                                        hosts_of(a, c->advertise_peer, NULL)};
     struct err_ctx ec = {{0}};
@@ -98,99 +125,144 @@ static void renew_if_due(struct keeper *k, struct arena *a)
 
 /* --- the record --- */
 
-/* Exports a gauge for each member that a restore has left behind, so that `pintlectl status` can
- * check that nothing answers at its URL. The gauge drops to 0 when the note is deleted, or when a
- * current member uses that URL. */
-static void export_gone(struct keeper *k, struct arena *a, const char *const *now_gone)
-{
-    STRINGS_EACH (url, string_list_union(a, k->gone, now_gone)) {
-        bool is_listed = false;
-        LINKED_EACH (m, k->record.members) {
-            is_listed |= str_eq(m->client_url, *url);
-        }
-        struct bytes labels = {0};
-        metrics_label(&labels, "url", *url);
-        gauge_set(
-            metrics_gauge(k->metrics, "pintle_former_member_info",
-                          "1 for the client URL of each member that a restore has left behind.",
-                          str_take_bytes(a, &labels)),
-            str_in(*url, now_gone) && !is_listed);
-    }
-}
-
-/* Makes `record` and `gone` the keeper's current values, by copying them into a new arena. If the
- * record has changed, it is marked as unsaved, and the next call of save writes it. */
-static void keep(struct keeper *k, const struct host_record *record, const char *const *gone)
+/* Makes `record` the keeper's current one, by copying it into a new arena. */
+static void keep(struct keeper *k, const struct host_record *record)
 {
     struct arena *next = xarena_create(0);
     struct err_ctx ec = {{0}};
     const char *text = host_record_text(next, record);
-    const char *const *gone_copy = str_split(next, str_join(next, gone, " "), ' ');
-    bool is_same = k->text != NULL && str_eq(text, k->text);
-    if (is_same && str_eq(str_join(next, gone, " "), str_join(next, k->gone, " "))) {
+    if (k->text != NULL && str_eq(text, k->text)) {
         arena_destroy(&next);
     } else if (host_record_parse(next, slice_str(text), &k->record, &ec) == OK) {
-        k->is_saved &= is_same;
         arena_destroy(&k->arena);
         k->arena = next;
         k->text = text;
-        k->gone = gone_copy;
     } else {
         complain(k, "cannot record the peers of this member", &ec);
         arena_destroy(&next);
     }
 }
 
+/* This compares the file each time, so one that was deleted or changed is written again. */
 static void save(struct keeper *k, struct arena *a)
 {
     struct err_ctx ec = {{0}};
-    k->is_saved = k->is_saved || host_record_save(a, k->dir, &k->record, &ec) == OK;
-    if (!k->is_saved) {
+    if (!file_holds(path_join(a, k->dir, STATE_RECORD), slice_str(k->text)) &&
+        host_record_save(a, k->dir, &k->record, &ec) != OK) {
         complain(k, "cannot record the peers of this member", &ec);
     }
 }
 
-/* Updates the record from the member's state, and saves it. A member that is catching up replays
- * old member lists, which must not replace a newer list in the record, so the list is copied only
- * after keeper_serves. The revocations and the revision only grow, so they are copied at any
- * time. */
-static void follow_member(struct keeper *k, struct arena *a)
+/* Returns whether the host has no keys any more. */
+static bool erase(struct arena *a, const struct config *c, struct host_record *record)
 {
-    struct engine *engine = member_engine(k->member);
-    struct host_record record = k->record;
-    const char *const *gone = k->gone;
-    if (k->serves && record.phase != PHASE_REMOVED) {
-        record.phase = PHASE_MEMBER;
-        record.members = notes_members(a, engine);
+    const char *dir = flag_text(&c->flags, OPT_STATE_DIR);
+    struct err_ctx ec = {{0}};
+    if (erase_keys_if_removed(a, dir, record, &ec) != OK) {
+        log_error(c->log, "this host was removed, but still has the keys of the CAs",
+                  F_STR("error", ec.text),
+                  F_STR("next-step", "erase the state directory, or replace the CAs"));
+        return false;
     }
-    uint64_t history = engine_history_name(engine).name;
-    if (history != 0) {
-        record.histories =
-            host_record_append(a, record.histories, STRINGS(host_record_history(a, history)));
+    log_warn(c->log, "this host was removed, and has erased its keys", F_STR("state-dir", dir));
+    return true;
+}
+
+/* --- rounds --- */
+
+/* Returns whether the users or roles have changed. */
+static bool read_names(struct keeper *k)
+{
+    struct auth *auth = engine_auth(member_engine(k->member));
+    if (k->names_arena != NULL && auth_revision(auth) == k->auth_revision) {
+        return false;
     }
-    if (engine_revision(engine) >= record.revision + RECORD_REVISION_STEP) {
-        record.revision = engine_revision(engine);
+    k->auth_revision = auth_revision(auth);
+    arena_destroy(&k->names_arena);
+    k->names_arena = xarena_create(0);
+    k->names = auth_names(auth, k->names_arena);
+    return true;
+}
+
+static void export_gauges(struct keeper *k, const struct round_gauge *gauges)
+{
+    LINKED_EACH (old, k->gauges) {
+        const struct round_gauge *same = gauges;
+        while (same != NULL && same->gauge != old->gauge) {
+            same = same->next;
+        }
+        gauge_set(old->gauge, same != NULL ? same->value : 0);
     }
-    uint64_t revision_of_users = auth_revision(engine_auth(engine));
-    if (revision_of_users != k->auth_revision) {
-        k->auth_revision = revision_of_users;
-        struct arena *users_arena = xarena_create(0);
-        const struct auth_names names = auth_names(engine_auth(engine), users_arena);
-        /* A revocation normally shows as a role whose user is gone. If the role was deleted too,
-         * only a comparison with the previous list of users reveals it. So that list takes the
-         * place of the roles in a second call of notes_revoked. */
-        const struct auth_names earlier = {names.users, k->users};
-        record.revoked = host_record_append(a, record.revoked, notes_revoked(a, names));
-        record.revoked = host_record_append(
-            a, record.revoked, str_split(a, str_join(a, notes_revoked(a, earlier), " "), ' '));
-        arena_destroy(&k->users_arena);
-        k->users_arena = users_arena;
-        k->users = names.users;
-        gone = notes_of(a, names.roles, NOTE_GONE);
+    LINKED_EACH (g, gauges) {
+        gauge_set(g->gauge, g->value);
     }
-    export_gone(k, a, gone);
-    keep(k, &record, gone);
-    save(k, a);
+    k->gauges = gauges;
+}
+
+static void admit(struct keeper *k, const struct round *r)
+{
+    const char *reason = str_or(r->reason, "its checks are not finished");
+    etcd_server_restrict(k->etcd, r->admits, reason);
+    if (atomic_exchange(&k->admits, r->admits) == r->admits) {
+        return;
+    }
+    if (r->admits == ADMIT_ALL) {
+        log_msg(k->config->log, LOG_INFO, "this member admits all clients again");
+    } else {
+        log_warn(k->config->log, "this member refuses clients", F_STR("reason", reason));
+    }
+}
+
+/* Once the old CAs are dropped, this also ends the connections that were made with them. Each round
+ * does so, because a handshake may have begun before the files changed. */
+static struct tls_connection *take_connections(struct keeper *k, struct arena *a)
+{
+    struct tls *const listeners[] = {k->tls->client, k->tls->metrics, k->tls->peer};
+    bool has_old = keys_are_being_replaced(&k->record.cas);
+    struct tls_connection *all = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(listeners); i++) {
+        struct tls_clients *clients = listeners[i] != NULL ? tls_clients_of(listeners[i]) : NULL;
+        const struct authority *ca =
+            listeners[i] == k->tls->peer ? &k->record.cas.peer : &k->record.cas.client;
+        if (clients != NULL && !clients->is_watched) { /* the first round, before any connection */
+            tls_clients_watch(clients, has_old ? ca->certificate : NULL);
+        }
+        all = clients != NULL ? tls_clients_take(clients, a, !has_old, all) : all;
+    }
+    return all;
+}
+
+static void run_round(struct keeper *k, bool is_running)
+{
+    struct round r = {.arena = xarena_create(0),
+                      .config = k->config,
+                      .dir = k->dir,
+                      .member = k->member,
+                      .engine = member_engine(k->member),
+                      .metrics = k->metrics,
+                      .is_current = k->serves,
+                      .is_running = is_running,
+                      .record = k->record};
+    /* This follows the reading of `serves`, so that the names of a current round are current. */
+    r.has_new_names = read_names(k);
+    r.names = k->names;
+    r.connections = take_connections(k, r.arena);
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
+        guards[i]->check(k->states[i], &r);
+    }
+    export_gauges(k, r.gauges);
+    admit(k, &r);
+    /* A change of the settings may bring new names for the certificate. */
+    k->has_keys &= str_eq(str_or(shared_newest(k->record.shared), ""),
+                          str_or(shared_newest(r.record.shared), ""));
+    k->has_keys &=
+        keys_are_being_replaced(&r.record.cas) == keys_are_being_replaced(&k->record.cas);
+    keep(k, &r.record);
+    save(k, r.arena);
+    renew_if_due(k, r.arena);
+    arena_destroy(&k->round_arena);
+    k->round_arena = r.arena;
+    k->has_decided = r.is_current;
 }
 
 static void *keeper_main(void *arg)
@@ -200,10 +272,7 @@ static void *keeper_main(void *arg)
         eventfd_t count = 0;
         (void)poll(&(struct pollfd){.fd = k->wake_fd, .events = POLLIN}, 1, LOOK_MS);
         (void)eventfd_read(k->wake_fd, &count); /* it fails if nobody has woken this thread */
-        struct arena *a = xarena_create(0);
-        follow_member(k, a);
-        renew_if_due(k, a);
-        arena_destroy(&a);
+        run_round(k, true);
     }
     return NULL;
 }
@@ -231,7 +300,7 @@ static void name_peers(struct config *c, const struct host_record *record)
     bytes_deinit(&cluster);
 }
 
-struct keeper *keeper_open(struct config *c)
+struct keeper *keeper_open(struct config *c, const struct server_tls *tls)
 {
     const char *dir = flag_text(&c->flags, OPT_STATE_DIR);
     if (dir[0] == '\0') {
@@ -243,6 +312,9 @@ struct keeper *keeper_open(struct config *c)
     struct host_record record;
     struct err_ctx ec = {{0}};
     enum err e = host_record_load(a, dir, &record, &ec);
+    if (e == OK && record.phase == PHASE_REMOVED) {
+        exit(erase(a, c, &record) ? 0 : 1);
+    }
     if (e == OK) {
         e = record.phase != PHASE_NONE
                 ? keys_check(&record.cas, &ec)
@@ -262,10 +334,14 @@ struct keeper *keeper_open(struct config *c)
     }
     name_peers(c, &record);
     struct keeper *k = xcalloc(1, sizeof(*k));
-    *k = (struct keeper){.config = c, .dir = dir, .record = record};
-    keep(k, &record, NULL);
+    *k = (struct keeper){.config = c, .dir = dir, .tls = tls, .record = record};
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
+        k->states[i] = xcalloc(1, guards[i]->state_bytes + 1);
+    }
+    keep(k, &record);
     renew_if_due(k, a);
     if (k->arena == NULL) { /* keep has refused the record, which is then still in `a` */
+        k->text = host_record_text(a, &record);
         k->arena = a;
     } else {
         arena_destroy(&a);
@@ -288,13 +364,14 @@ static const char *const *histories_up_to(struct arena *a, const char *const *hi
     return kept;
 }
 
-void keeper_start(struct keeper *k, struct member *member, struct metrics *metrics,
-                  uint64_t cluster_id, uint64_t member_id)
+void keeper_start(struct keeper *k, struct member *member, struct etcd_server *etcd,
+                  struct metrics *metrics, uint64_t cluster_id, uint64_t member_id)
 {
     if (k == NULL) {
         return;
     }
     k->member = member;
+    k->etcd = etcd;
     k->metrics = metrics;
     gauge_set(metrics_gauge(metrics, "pintle_certificate_renewal_enabled",
                             "1 if this member has a state directory of `pintle up`, and renews its "
@@ -314,10 +391,10 @@ void keeper_start(struct keeper *k, struct member *member, struct metrics *metri
         record.members = notes_members(a, member_engine(member));
         record.histories =
             histories_up_to(a, record.histories, engine_history_name(member_engine(member)).name);
-        keep(k, &record, NULL);
+        keep(k, &record);
     }
-    follow_member(k, a);
     arena_destroy(&a);
+    run_round(k, false);
     k->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (k->wake_fd < 0) {
         thread_die("keeper", errno);
@@ -330,12 +407,22 @@ static void wake(const struct keeper *k)
     (void)eventfd_write(k->wake_fd, 1); /* the counter cannot overflow */
 }
 
-void keeper_serves(struct keeper *k)
+bool keeper_serves(struct keeper *k)
 {
-    if (k != NULL) {
-        k->serves = true;
+    if (k != NULL && !atomic_exchange(&k->serves, true)) {
         wake(k);
     }
+    return k == NULL || k->has_decided;
+}
+
+void keeper_wake(const struct keeper *k)
+{
+    wake(k);
+}
+
+bool keeper_restricts(const struct keeper *k)
+{
+    return k != NULL && k->admits != ADMIT_ALL;
 }
 
 /* Wakes the keeper after a change of the members, users or roles. Such a change is recorded at
@@ -364,15 +451,20 @@ void keeper_close(struct keeper **kp, bool is_removed)
     pthread_join(k->thread, NULL);
     if (is_removed) {
         k->record.phase = PHASE_REMOVED;
-        log_warn(k->config->log, "this host was removed, but still has the keys of the CAs",
-                 F_STR("state-dir", k->dir),
-                 F_STR("next-step", "erase that directory, or replace the CAs (docs/security.md)"));
     }
-    struct arena *a = xarena_create(0);
-    follow_member(k, a);
-    arena_destroy(&a);
+    run_round(k, false);
+    if (is_removed) {
+        (void)erase(k->round_arena, k->config, &k->record); /* the next start tries again */
+    }
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
+        if (guards[i]->end != NULL) {
+            guards[i]->end(k->states[i]);
+        }
+        free(k->states[i]);
+    }
     (void)close(k->wake_fd);
     arena_destroy(&k->arena);
-    arena_destroy(&k->users_arena);
+    arena_destroy(&k->names_arena);
+    arena_destroy(&k->round_arena);
     free(k);
 }

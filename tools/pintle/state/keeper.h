@@ -14,19 +14,27 @@
 #include "raft/member/member.h"
 #include "tools/pintle/config.h"
 
+struct etcd_server;
 struct keeper;
+struct server_tls;
 
 /* Call this before the TLS files are read, because it writes them. It also replaces the
- * --initial-cluster settings of `c` by the peers in the record. Borrows `c` until keeper_close.
- * Returns NULL without --state-dir, or after logging that the directory is unusable. */
-struct keeper *keeper_open(struct config *c);
+ * --initial-cluster settings of `c` by the peers in the record. Borrows `c` and `tls` until
+ * keeper_close. Returns NULL without --state-dir, or after logging that the directory is unusable.
+ * On a host that was removed, it erases the keys and ends the process. */
+struct keeper *keeper_open(struct config *c, const struct server_tls *tls);
 /* Start the keeper's thread. Call this when the member is open, with these ids, but has not started
  * to run. */
-void keeper_start(struct keeper *k, struct member *member, struct metrics *metrics,
-                  uint64_t cluster_id, uint64_t member_id);
+void keeper_start(struct keeper *k, struct member *member, struct etcd_server *etcd,
+                  struct metrics *metrics, uint64_t cluster_id, uint64_t member_id);
 /* Report that the member has caught up with its cluster. From then on its member list is current,
- * and the keeper copies it into the record. */
-void keeper_serves(struct keeper *k);
+ * and the keeper copies it into the record. Returns whether a round has since decided which clients
+ * to admit. The caller repeats the call until then. */
+bool keeper_serves(struct keeper *k);
+/* Whether the last round has shut any clients out. */
+bool keeper_restricts(const struct keeper *k);
+/* Start a round at once. Any thread; `k` must not be NULL. */
+void keeper_wake(const struct keeper *k);
 /* The member loop calls this after it has applied each entry. */
 void keeper_applied(struct keeper *k, const struct raft_entry *entry);
 /* Update the record a last time, and free the keeper. Call this after member_stop and before

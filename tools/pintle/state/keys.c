@@ -1,11 +1,18 @@
 /* keys.c - see keys.h. */
 #include "tools/pintle/state/keys.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "api/client/client.h"
 #include "api/tls/issue.h"
 #include "api/tls/pki.h"
 #include "base/files.h"
 
 #define NAME_BYTES 128
+/* How long a certificate of keys_issue_root is valid. That is more than the clocks of two hosts
+ * should ever differ. */
+#define COMMAND_DAYS 30
 
 static const char *text_of(struct slice pem)
 {
@@ -110,6 +117,23 @@ bool keys_are_being_replaced(const struct authorities *cas)
     return cas->client.old[0] != '\0';
 }
 
+bool keys_are_old_dropped(struct arena *a, const struct authorities *cas, const char *const *noted)
+{
+    return keys_are_being_replaced(cas) && str_in(keys_fingerprint(a, cas), noted) &&
+           !str_in(keys_old_fingerprint(a, cas), noted);
+}
+
+const char *keys_newest(struct arena *a, const struct authorities *cas, const char *const *noted)
+{
+    const char *own = keys_fingerprint(a, cas);
+    STRINGS_EACH (other, keys_are_being_replaced(cas) ? NULL : noted) {
+        if (!str_eq(*other, own) && !str_in(*other, cas->former)) {
+            return *other;
+        }
+    }
+    return own;
+}
+
 enum keys_relation keys_compare(struct arena *a, const struct authorities *own,
                                 const struct authorities *other)
 {
@@ -147,6 +171,23 @@ struct credentials keys_issue_client(struct arena *a, const struct authorities *
     made.certificate = str_printf(a, "%s%s", made.certificate, cas->client.cross);
     made.trusted = trusted_of(a, &cas->client);
     return made;
+}
+
+enum err keys_issue_root(struct arena *a, const struct authorities *cas, struct client_tls *out,
+                         struct err_ctx *ec)
+{
+    const struct credentials root = keys_issue_client(a, cas, "root", COMMAND_DAYS);
+    const char *const texts[] = {root.trusted, root.certificate, root.key};
+    const char *paths[ARRAY_LEN(texts)];
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        int fd = memfd_create("tls", MFD_CLOEXEC);
+        if (fd < 0 || write(fd, texts[i], strlen(texts[i])) != (ssize_t)strlen(texts[i])) {
+            return files_fail("create", "a file in memory", ec);
+        }
+        paths[i] = str_printf(a, "/proc/self/fd/%d", fd);
+    }
+    *out = (struct client_tls){.ca_file = paths[0], .cert_file = paths[1], .key_file = paths[2]};
+    return OK;
 }
 
 static enum err write_trusted(struct arena *a, const char *path, const struct authority *ca,

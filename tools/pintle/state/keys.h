@@ -5,7 +5,7 @@
  * Callers     tools/pintle/up, keeper.c.
  * Thread      the arena's owner.
  * Invariants  The CAs do not expire in practice. They are replaced only when their keys may have
- *             leaked, and then in two steps: keys_replace on each host, and keys_drop_old on each.
+ *             leaked, and then in two steps: keys_replace on each host, and then keys_drop_old.
  */
 #ifndef TOOLS_PINTLE_STATE_KEYS_H
 #define TOOLS_PINTLE_STATE_KEYS_H
@@ -14,6 +14,7 @@
 
 #define KEYS_CA_DAYS 36500
 #define KEYS_MEMBER_DAYS 365 /* a member renews its own when a third of that is left */
+#define KEYS_OLD_CLIENT_GAUGE "pintle_old_ca_client_info"
 
 struct authorities keys_create(struct arena *a);
 /* ERR_INVALID unless both CAs are whole. The functions below expect that. */
@@ -30,6 +31,12 @@ const char *keys_old_fingerprint(struct arena *a, const struct authorities *cas)
 struct authorities keys_replace(struct arena *a, const struct authorities *cas);
 void keys_drop_old(struct authorities *cas);
 bool keys_are_being_replaced(const struct authorities *cas);
+/* `noted` are the cluster's notes of the kind NOTE_CA. This says whether they show that the cluster
+ * has finished the replacement that `cas` are still in. Only that step deletes the old CAs' note and
+ * keeps the new ones', so even the notes of a member that is catching up can be believed. */
+bool keys_are_old_dropped(struct arena *a, const struct authorities *cas, const char *const *noted);
+/* The fingerprint of the cluster's newest CAs, which this host may not have yet. */
+const char *keys_newest(struct arena *a, const struct authorities *cas, const char *const *noted);
 
 enum keys_relation { KEYS_SAME, KEYS_OLDER, KEYS_NEWER, KEYS_UNRELATED };
 /* How `other` relates to `own`. For example, KEYS_NEWER means that `other` is a successor of
@@ -44,6 +51,11 @@ struct credentials {
 /* `user` is the certificate's common name, or NULL for none. */
 struct credentials keys_issue_client(struct arena *a, const struct authorities *cas,
                                      const char *user, int days);
+/* Issue a certificate for the user root. Its files are in memory and last as long as the process, so
+ * no private key is left on the disk. */
+struct client_tls;
+MUST_CHECK enum err keys_issue_root(struct arena *a, const struct authorities *cas,
+                                    struct client_tls *out, struct err_ctx *ec);
 
 /* Whom a member's certificates are for. The lists have DNS names and IP addresses. */
 struct member_names {

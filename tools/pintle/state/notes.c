@@ -62,3 +62,19 @@ const struct known_member *notes_members(struct arena *a, const struct engine *e
     free(listed);
     return first;
 }
+
+struct buf *notes_entry_of_root(struct engine *engine, uint64_t request_id,
+                                Etcdserverpb__InternalRaftRequest request)
+{
+    char root[] = "root";
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    header.id = request_id;
+    header.username = root;
+    header.auth_revision = auth_revision(engine_auth(engine));
+    request.base =
+        (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&etcdserverpb__internal_raft_request__descriptor);
+    request.header = &header;
+    struct buf *data = buf_create(protobuf_c_message_get_packed_size(&request.base));
+    protobuf_c_message_pack(&request.base, data->data);
+    return data;
+}

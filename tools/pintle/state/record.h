@@ -88,10 +88,13 @@ struct host_record {
     /* The names of this cluster's history (its lineage) and of the histories that it was restored
      * from, the newest last. */
     const char *const *histories;
+    const char *const *verdicts; /* which clusters have replaced which (statement.h) */
     const struct known_member *members;
     const char *const *revoked;  /* invited users that were deleted */
     const char *const *tls_sans; /* further names for the certificate of the client port */
     const char *const *settings; /* only in an invitation: "flag=value" */
+    /* The newest note of the shared settings (shared.h). The cluster may not have it yet. */
+    const char *const *shared;
     struct authorities cas;
 };
 

@@ -204,6 +204,7 @@ static enum err describe(struct host *h, const struct answer *voter, struct targ
                            .leader_id = voter->status->leader,
                            .history = host_record_history(h->arena, timeline->history),
                            .restored_from = notes_of(h->arena, names, NOTE_RESTORED_FROM),
+                           .given_up = given_up_of(h->arena, names),
                            .roles = names};
     for (size_t i = list->n_members < RECORD_MEMBERS_MAX ? list->n_members : RECORD_MEMBERS_MAX;
          i-- > 0;) {
@@ -275,6 +276,18 @@ bool ask_peers_lack_quorum(struct host *h, const char *const *urls)
     struct search s;
     search_once(h, urls, &s);
     return s.has_peer && s.found.url == NULL;
+}
+
+const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint64_t cluster_id)
+{
+    struct target *found = xarena_alloc(h->arena, sizeof(*found));
+    for (const struct answer *m = ask_each(h, urls); m->url != NULL; m++) {
+        if (m->status != NULL && m->status->header->cluster_id == cluster_id &&
+            m->status->leader != 0 && describe(h, m, found) == OK) {
+            return found;
+        }
+    }
+    return NULL;
 }
 
 struct target ask_target(struct host *h, const char *const *urls)

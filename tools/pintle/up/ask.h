@@ -50,6 +50,8 @@ const char *const *ask_urls_of(struct host *h, const struct known_member *member
 /* Whether another member of this host's cluster answers at one of the URLs, while no cluster with a
  * quorum does. */
 bool ask_peers_lack_quorum(struct host *h, const char *const *urls);
+/* The cluster with this id, if it has a quorum and answers at one of the URLs, or else NULL. */
+const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint64_t cluster_id);
 /* Find the cluster that answers at one of the URLs and has a quorum, waiting for one until
  * ask_deadline_ms. The command fails if there is none, or if two different clusters answer. */
 struct target ask_target(struct host *h, const char *const *urls);

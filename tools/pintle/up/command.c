@@ -21,7 +21,7 @@ static const struct command {
      "[flags]",
      "Makes this host a member of a store with TLS, authentication, compression, compaction and\n"
      "backups. It starts a new cluster, or joins one. On a member, it applies the flags that you\n"
-     "give, and keeps the other choices. It never deletes data.\n"
+     "give, and takes the cluster's shared settings. It never deletes data.\n"
      "As root on a host with systemd, it starts the service. Otherwise, or with a\n--data-dir "
      "below /home, /root or /tmp, it runs in the "
      "foreground.\n\n"
@@ -51,7 +51,8 @@ static const struct command {
      "backups, or else its bucket. The old data is set aside. Stop the other members first, and\n"
      "afterwards join them with `pintle up --join`. Without --apply, it only prints the plan.\n\n"
      "Examples:\n"
-     "  sudo pintle restore --to-time 2026-12-25T06:30:00Z --gone b,c\n",
+     "  sudo pintle restore --to-time 2026-12-25T06:30:00Z --gone b,c\n"
+     "  pintle restore backup.db --copy --data-dir /tmp/rehearsal --apply\n",
      up_restore_run,
      1,
      {up_restore_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
@@ -65,7 +66,7 @@ static const struct command {
      "  sudo pintle recover --gone b,c\n",
      up_recover_run,
      0,
-     {up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
+     {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
 };
 
 static void parse(struct host *h, const struct command *c, int argc, char **argv)

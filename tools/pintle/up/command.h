@@ -3,7 +3,7 @@
  * What        They set a host up as a member, with certificates, authentication and backups.
  * Callers     tools/pintle/main.c.
  * Thread      main.
- * Source      docs/decisions/0148-up.md has the states of a host, and what each command does in each.
+ * Source      tools/pintle/up/README.md has the states of a host, and what each command does in each.
  */
 #ifndef TOOLS_PINTLE_UP_COMMAND_H
 #define TOOLS_PINTLE_UP_COMMAND_H

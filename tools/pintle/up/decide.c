@@ -79,9 +79,55 @@ static bool is_same_history(const struct local_data *data, const struct target *
             strtoull(data->history, NULL, 16) == data->cluster_id);
 }
 
+struct log_position local_log_last_write(const struct local_log *log)
+{
+    return log->n_writes > 0 ? log->writes[log->n_writes - 1] : log->start;
+}
+
+bool log_position_is_after(struct log_position a, struct log_position b)
+{
+    return a.term != b.term ? a.term > b.term : a.index > b.index;
+}
+
+/* Whether the restore of `note` has given up every write of `log`. An acknowledged entry is in each
+ * log that ends at or after its position (Raft paper, 5.4), so the restoring host had it. That does
+ * not hold for a log that has forked. */
+static bool covers(const struct given_up *note, const struct local_log *log)
+{
+    const struct log_position known = {note->term, note->index};
+    return (log->written_ms != 0 && log->written_ms < note->time_ms) ||
+           (log->end.index != 0 && note->index != 0 && !log->is_forked &&
+            !log_position_is_after(local_log_last_write(log), known));
+}
+
+/* Judges a store of another history than the target's by the target's notes. A restore of release
+ * 0.7 has noted only the history's name, and so gives all of it up. */
+static enum join_verdict judge_other_history(const struct join_facts *f, struct join_plan *plan)
+{
+    struct log_position known = {0};
+    bool is_noted = false, is_covered = false, is_measured = false;
+    LINKED_EACH (note, f->target->given_up) {
+        const struct log_position noted = {note->term, note->index};
+        if (str_eq(note->history, f->data.history)) {
+            is_noted = true;
+            is_covered |= covers(note, &f->log);
+            is_measured |= note->index != 0 || note->time_ms != 0;
+            known = log_position_is_after(noted, known) ? noted : known;
+        }
+    }
+    if (is_covered || (!is_noted && str_in(f->data.history, f->target->restored_from))) {
+        return JOIN_ADD;
+    }
+    for (size_t i = 0; i < f->log.n_writes; i++) {
+        plan->n_later_writes += log_position_is_after(f->log.writes[i], known);
+    }
+    plan->leaves = !is_noted;
+    return is_measured ? JOIN_LATER_WRITES : JOIN_OTHER_HISTORY;
+}
+
 /* Decides about the host's present data. JOIN_STAY means that the host keeps it, and JOIN_ADD that
  * the host may join with an empty store. Any other verdict is a refusal. */
-static enum join_verdict judge_data(const struct join_facts *f)
+static enum join_verdict judge_data(const struct join_facts *f, struct join_plan *plan)
 {
     const struct local_data *data = &f->data;
     if (data->kind != DATA_MEMBER) {
@@ -91,16 +137,18 @@ static enum join_verdict judge_data(const struct join_facts *f)
     if (is_same && host_record_find(f->target->members, data->member_id) != NULL) {
         return JOIN_STAY;
     }
-    if (str_eq(f->discard, data->history) ||
-        (!is_same && str_in(data->history, f->target->restored_from))) {
-        return JOIN_ADD;
+    enum join_verdict verdict = is_same ? JOIN_WAS_REMOVED : judge_other_history(f, plan);
+    if (plan->leaves && f->home != NULL && is_same_history(data, f->home) &&
+        host_record_find(f->home->members, data->member_id) != NULL) {
+        return JOIN_HOME_SERVES;
     }
-    return is_same ? JOIN_WAS_REMOVED : JOIN_OTHER_HISTORY;
+    return str_eq(f->discard, data->history) ? JOIN_ADD : verdict;
 }
 
 struct join_plan join_decide(const struct join_facts *f)
 {
-    struct join_plan plan = {.verdict = judge_data(f), .name = f->name};
+    struct join_plan plan = {.name = f->name};
+    plan.verdict = judge_data(f, &plan);
     if (plan.verdict != JOIN_STAY && plan.verdict != JOIN_ADD) {
         return plan;
     }

@@ -1,7 +1,7 @@
 /* decide.h - the rules that decide what `up`, `restore` and `recover` may do with a host.
  *
  * What        Each command gathers facts about the host and the cluster, and gets a verdict here.
- *             It then acts, or explains the refusal. docs/decisions/0148-up.md has the rules as
+ *             It then acts, or explains the refusal. tools/pintle/up/README.md has the rules as
  *             tables.
  * Callers     this folder.
  * Thread      any. The functions are pure.
@@ -9,6 +9,7 @@
 #ifndef TOOLS_PINTLE_UP_DECIDE_H
 #define TOOLS_PINTLE_UP_DECIDE_H
 
+#include "tools/pintle/state/given_up.h"
 #include "tools/pintle/state/record.h"
 
 /* What the host's data directory holds. */
@@ -26,6 +27,26 @@ struct local_data {
      * stands in for it. */
     const char *history;
 };
+
+struct log_position {
+    uint64_t term, index;
+};
+
+/* What the log of the host's store shows of its writes (own_log.h). */
+struct local_log {
+    /* The entries up to `start` have left the log, and any of them may have been a write. The end is
+     * zero if the log is empty or cannot be read. */
+    struct log_position start, end;
+    const struct log_position *writes;
+    size_t n_writes;
+    uint64_t written_ms; /* no write was made after this time; 0: unknown */
+    bool is_forked;      /* it has committed entries that its cluster's leader contradicts */
+};
+
+/* The position after which the log has no write. */
+struct log_position local_log_last_write(const struct local_log *log);
+/* Whether `a` has the higher term, or the same term and the higher index. */
+bool log_position_is_after(struct log_position a, struct log_position b);
 
 /* --- up, without --join --- */
 
@@ -61,12 +82,16 @@ struct target {
     const char *history;
     const struct known_member *members;
     const char *const *restored_from; /* names of the histories that it was restored from */
+    const struct given_up *given_up;
     const char *const *roles, *const *voter_urls;
 };
 
 struct join_facts {
     const struct target *target;
     struct local_data data;
+    struct local_log log; /* its time is by the target's clock */
+    /* The host's present cluster, if that has a quorum. It matters only if the plan `leaves`. */
+    const struct target *home;
     const char *name, *peer_url; /* of this host */
     /* Whether --name was given. If not, the host adopts the name under which the cluster already
      * lists it. */
@@ -82,6 +107,8 @@ enum join_verdict {
     JOIN_LISTED, /* the cluster lists a member at this address, and the host takes its id */
     JOIN_FOREIGN_DATA,
     JOIN_OTHER_HISTORY,
+    JOIN_LATER_WRITES, /* the store has writes that the target's restore has not given up */
+    JOIN_HOME_SERVES,  /* the host would leave a cluster that has a quorum and lists it */
     JOIN_WAS_REMOVED,
     JOIN_WRONG_NAME, /* --name differs from the name that the cluster has for this host */
     JOIN_NAME_TAKEN,
@@ -91,6 +118,8 @@ enum join_verdict {
 struct join_plan {
     enum join_verdict verdict;
     bool sets_aside;
+    bool leaves;           /* the store is of a history that the target neither has nor gave up */
+    size_t n_later_writes; /* for JOIN_LATER_WRITES: how many of them the log shows */
     const char *name;
     const struct known_member *self;     /* this host in the member list; NULL: not listed yet */
     const struct known_member *namesake; /* another member with the same name, to be removed */

@@ -1,6 +1,7 @@
 /* draft.c - see draft.h. */
 #include "tools/pintle/up/draft.h"
 
+#include <endian.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -43,28 +44,28 @@ void draft_open(struct host *h, struct draft *d)
                                        : replay_open_copy(d->store_dir, &d->engine, &h->ec));
 }
 
-/* Applies a request as the next log entry, in the name of root. The request's own result is
- * ignored. A refusal, such as for adding a user that exists already, means that the store is in the
- * wanted state. */
-static void apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request)
+void draft_apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request)
 {
-    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
-    header.username = ASK_TEXT(ROOT);
-    header.auth_revision = auth_revision(engine_auth(d->engine));
-    request.base =
-        (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&etcdserverpb__internal_raft_request__descriptor);
-    request.header = &header;
-    uint8_t *packed = xarena_alloc(h->arena, protobuf_c_message_get_packed_size(&request.base));
-    size_t len = protobuf_c_message_pack(&request.base, packed);
     struct wal_entry entry = {.index = engine_applied_index(d->engine) + 1,
                               .term = MAX(engine_applied_term(d->engine), FOUNDING_TERM),
-                              .data = buf_copy(slice_of(packed, len))};
+                              .data = notes_entry_of_root(d->engine, 0, request)};
     enum err e = replay_entries(d->engine, &entry, 1, &h->ec);
     buf_unref(&entry.data);
     host_check(h, e);
 }
 
-#define APPLY(field, message) apply(h, d, (Etcdserverpb__InternalRaftRequest){.field = &(message)})
+#define APPLY(field, message)                                                                      \
+    draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.field = &(message)})
+
+void draft_open_access(struct host *h, struct draft *d, uint64_t auth_revision)
+{
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    /* No entry can set the revision. The next change of a user or role stores this one. */
+    const uint64_t row = htobe64(auth_revision);
+    host_check(h, auth_restore_row(engine_auth(d->engine), BUCKET_AUTH, slice_str("authRevision"),
+                                   slice_of(&row, sizeof(row))));
+    APPLY(auth_disable, disable);
+}
 
 static void add_role(struct host *h, struct draft *d, const char *kind, const char *text)
 {
@@ -109,22 +110,18 @@ static void replace_notes(struct host *h, struct draft *d, const char *kind,
 static void edit(struct host *h, struct draft *d, const struct draft_edits *edits)
 {
     enable_auth(h, d);
-    STRINGS_EACH (user, edits->revoked) {
-        Etcdserverpb__AuthUserDeleteRequest drop = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
-        drop.name = ASK_TEXT(*user);
-        APPLY(auth_user_delete, drop);
-        /* A role without its user marks a revocation (notes.h), so members that join later learn of
-         * it too. */
-        add_role(h, d, "", *user);
-        if (auth_password_mark(engine_auth(d->engine), *user) != 0) {
-            host_fail(h, "cannot delete the revoked user %s", *user);
-        }
+    if (edits->is_copy) {
+        replace_notes(h, d, NOTE_ANY, NULL);
+    }
+    STRINGS_EACH (note, edits->notes) {
+        add_role(h, d, "", *note);
     }
     replace_notes(
         h, d, NOTE_CA,
         STRINGS(keys_fingerprint(h->arena, &h->cas), keys_old_fingerprint(h->arena, &h->cas)));
+    replace_notes(h, d, NOTE_SETTINGS, h->shared);
     replace_notes(h, d, NOTE_GONE, edits->gone);
-    if (d->history != NULL) {
+    if (d->history != NULL && !edits->is_copy) {
         add_role(h, d, NOTE_RESTORED_FROM, d->history);
     }
 }

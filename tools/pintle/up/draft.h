@@ -32,12 +32,20 @@ void draft_begin(struct host *h, struct draft *d);
 void draft_read_backups(struct host *h, struct draft *d, const char *source);
 /* Open an engine on a copy of d->file, or on an empty store if there is no such file. */
 void draft_open(struct host *h, struct draft *d);
+/* Applies a request as the next log entry, in the name of root. The request's own result is
+ * ignored. A refusal, such as for adding a user that exists already, means that the store is in the
+ * wanted state. */
+void draft_apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request);
+/* Raise the auth revision, and turn authentication off until draft_finish, so that even the user
+ * root can be replaced. */
+void draft_open_access(struct host *h, struct draft *d, uint64_t auth_revision);
 
 struct draft_edits {
-    const char *const *revoked; /* users to delete */
     /* Client URLs of the old members. They replace the notes of the kind NOTE_GONE that the source
      * had. */
     const char *const *gone;
+    const char *const *notes; /* further notes to add, as the whole names of their roles */
+    bool is_copy;             /* the source's notes are deleted, and its history is not noted */
 };
 /* Turn authentication on, write the notes, and build in h->swap.next the store and log of the only
  * member of the cluster `next`. The store's revision is raised to `revision`, unless that is 0. The

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "api/task/systemctl.h"
@@ -16,14 +15,12 @@
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/store_file.h"
 #include "recovery/offsite/janitor.h"
+#include "tools/pintle/state/erase.h"
 #include "tools/pintle/state/keys.h"
 #include "wal/note.h"
 #include "wal/repair.h"
 
 #define STATE_SUFFIX "-state"
-/* How long the certificate that a command issues for itself is valid. That is more than the clocks
- * of two hosts should ever differ. */
-#define COMMAND_DAYS 30
 
 _Noreturn void host_fail(struct host *h, const char *fmt, ...)
 {
@@ -120,11 +117,16 @@ static void find_data_dir(struct host *h)
     }
 }
 
+bool host_has_keys(const struct host *h)
+{
+    return h->record.phase != PHASE_NONE && h->record.phase != PHASE_REMOVED;
+}
+
 void host_open(struct host *h)
 {
     find_places(h);
     enum err e = host_record_load(h->arena, h->state_dir, &h->record, &h->ec);
-    if (e == OK && h->record.phase != PHASE_NONE) {
+    if (e == OK && host_has_keys(h)) {
         e = err_wrap(&h->ec, keys_check(&h->record.cas, &h->ec), "%s", h->state_dir);
     }
     if (e == ERR_INVALID) {
@@ -154,6 +156,7 @@ void host_lock(struct host *h)
      * lock. */
     host_open(h);
     host_write_as_service(h);
+    host_check(h, erase_keys_if_removed(h->arena, h->state_dir, &h->record, &h->ec));
     if (swap_is_pending(h->data_dir)) {
         host_stop(h); /* this finishes or undoes the interrupted swap of the member's files */
     }
@@ -265,29 +268,15 @@ struct host_record host_read_invitation(struct host *h, const char *path)
     return invitation;
 }
 
-/* Returns a path from which `text` can be read. The file is in memory, so that a command which ends
- * in a refusal leaves no private key on the disk. */
-static const char *memory_file(struct host *h, const char *text)
-{
-    int fd = memfd_create("tls", MFD_CLOEXEC);
-    if (fd < 0 || write(fd, text, strlen(text)) != (ssize_t)strlen(text)) {
-        host_fail(h, "%s", file_error(h->arena, "create", "a file in memory"));
-    }
-    return str_printf(h->arena, "/proc/self/fd/%d", fd);
-}
-
 void host_use_cas(struct host *h, struct authorities cas)
 {
-    const struct credentials root = keys_issue_client(h->arena, &cas, "root", COMMAND_DAYS);
     h->cas = cas;
-    h->tls = (struct client_tls){.ca_file = memory_file(h, root.trusted),
-                                 .cert_file = memory_file(h, root.certificate),
-                                 .key_file = memory_file(h, root.key)};
+    host_check(h, keys_issue_root(h->arena, &cas, &h->tls, &h->ec));
 }
 
 void host_choose_cas(struct host *h, const struct host_record *invitation)
 {
-    const struct authorities *own = h->record.phase != PHASE_NONE ? &h->record.cas : NULL;
+    const struct authorities *own = host_has_keys(h) ? &h->record.cas : NULL;
     if (invitation != NULL &&
         (own == NULL || keys_compare(h->arena, own, &invitation->cas) >= KEYS_NEWER)) {
         host_use_cas(h, invitation->cas);
@@ -298,8 +287,7 @@ void host_choose_cas(struct host *h, const struct host_record *invitation)
 
 void host_follow_notes(struct host *h, const char *const *noted_cas)
 {
-    if (keys_are_being_replaced(&h->cas) &&
-        !str_in(keys_old_fingerprint(h->arena, &h->cas), noted_cas)) {
+    if (keys_are_old_dropped(h->arena, &h->cas, noted_cas)) {
         struct authorities cas = h->cas;
         keys_drop_old(&cas);
         host_use_cas(h, cas);
@@ -315,6 +303,9 @@ void host_write_state(struct host *h)
     struct host_record old;
     host_check(h, host_record_load(a, h->state_dir, &old, &h->ec));
     h->record.cas = h->cas;
+    h->record.shared = h->shared;
+    /* A removed host that gets keys again must not erase them if this command is interrupted. */
+    h->record.phase = h->record.phase == PHASE_REMOVED ? PHASE_PENDING : h->record.phase;
     if (flag(&h->flags, OPT_TLS_SAN)->changed) {
         h->record.tls_sans = flag(&h->flags, OPT_TLS_SAN)->list;
     }
@@ -327,7 +318,7 @@ void host_write_state(struct host *h)
         struct host_record first = h->record;
         first.phase = first.phase == PHASE_FOUNDING ? PHASE_FOUNDING : PHASE_PENDING;
         host_check(h, host_record_save(a, h->state_dir, &first, &h->ec));
-    } else if (keys_compare(a, &old.cas, &h->cas) == KEYS_UNRELATED) {
+    } else if (old.phase != PHASE_REMOVED && keys_compare(a, &old.cas, &h->cas) == KEYS_UNRELATED) {
         /* The host moves to an unrelated cluster, so keep a copy of the old record. It can be given
          * as --invitation to restore the former cluster's backups with their own CAs. */
         const char *copy =

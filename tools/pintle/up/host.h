@@ -15,7 +15,7 @@
 
 #include "api/client/client.h"
 #include "recovery/migrate/swap.h"
-#include "tools/pintle/flags.h"
+#include "tools/pintle/state/shared.h"
 #include "tools/pintle/up/decide.h"
 #include "tools/pintle/up/flags.def"
 
@@ -40,6 +40,7 @@ struct host {
     const char *const *settings; /* those that host_write_state will write */
     /* The member's or the cluster's settings before this command's flags; NULL for a new cluster. */
     const char *const *inherited;
+    const char *const *shared; /* host_write_state puts this into the record (record.h) */
     const char *const *overrides;
     bool has_overrides; /* their file has a line that is no comment */
 
@@ -61,10 +62,12 @@ void host_check(struct host *h, enum err e);
 /* Returns `path` as an absolute path without a final slash. It must be absolute because it may be
  * saved in the settings, which are read from other working directories. */
 const char *host_full_path(struct host *h, const char *path);
+/* Whether the record has the keys of CAs. A removed host has erased them. */
+bool host_has_keys(const struct host *h);
 /* Find the paths from the flags, and read the record and the settings. It changes no file. */
 void host_open(struct host *h);
 /* Lock the state directory, so that no other command works on this host until this process ends or
- * executes the server. */
+ * executes the server. A removed host that still has its keys erases them here. */
 void host_lock(struct host *h);
 struct local_data host_read_data(struct host *h);
 /* Read the invitation in a file, or on standard input for "-". */
@@ -140,15 +143,45 @@ void host_set_name(struct host *h, const char *name);
 /* Fail if the server would refuse the settings, or could not listen at a new address, or if they
  * would begin plain backups in a bucket without --snapshot-unencrypted. */
 void host_check_settings(struct host *h);
+/* The part of that which looks at no port, since a restore may already hold its own. */
+void host_check_values(struct host *h);
 /* Whether host_write_state would change the settings, the CAs or the names of --tls-san. */
 bool host_has_changes(struct host *h);
 void host_print_choices(struct host *h);
+
+/* --- shared.c --- */
+
+/* For `up` on a member or a founder: compute h->settings and h->shared from the newest note that
+ * can be found without waiting, and from the flags. Fail if a member's store does not fit the quota.
+ * Returns the URL of a voter that has a quorum and lacks h->shared, or NULL. */
+const char *host_choose_shared(struct host *h, bool founds);
+/* For a join: set h->shared, and return the settings of the cluster. */
+const char *const *host_take_shared(struct host *h, const struct target *cluster,
+                                    const struct host_record *invitation);
+/* Fail if the store of the cluster does not fit the quota with which this host would join. */
+void host_check_joining_quota(struct host *h, const struct target *cluster);
 
 /* --- address.c --- */
 
 /* This host's address on its route to `url`, or with NULL on its default route. */
 const char *host_find_address(struct host *h, const char *url);
 const char *host_find_name(struct host *h);
+
+/* --- cas.c --- */
+
+/* Carries out --new-cas, --cas-from or --drop-old-cas. Returns the text that tells the operator
+ * what to do next. */
+const char *host_change_cas(struct host *h);
+
+/* --- former_hosts.c --- */
+
+/* Carries out --erased. */
+void host_confirm_erased(struct host *h);
+/* Tell the cluster what a join as `self` means for the keys, before the record changes. */
+void host_note_join(struct host *h, const struct target *cluster, const struct known_member *self,
+                    bool keeps_data);
+/* The notes for the members that a restore leaves behind with h->cas, as whole names of roles. */
+const char *const *host_holder_notes(struct host *h, const struct old_member *old);
 
 /* --- up.c --- */
 

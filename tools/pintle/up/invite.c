@@ -6,9 +6,12 @@
 
 #include "api/tls/pki.h"
 #include "base/key_prefix.h"
+#include "base/linked.h"
+#include "base/private_output.h"
 #include "base/shell_word.h"
 #include "base/string_list.h"
 #include "base/timestamp.h"
+#include "tools/pintle/state/issued.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
@@ -56,6 +59,9 @@ static void write_file(struct host *h, const char *path, const char *text)
  * of the client CA would have every permission, including that to change the members. */
 static struct target find_cluster(struct host *h)
 {
+    if (h->record.phase == PHASE_REMOVED) {
+        host_lock(h); /* for its erasing of the keys */
+    }
     if (h->record.phase != PHASE_ADDED && h->record.phase != PHASE_MEMBER) {
         host_fail(h, "%s has no member of `pintle up`.%s", h->state_dir,
                   geteuid() != 0 ? " For the service's member, use sudo." : "");
@@ -87,9 +93,12 @@ static void invite_hosts(struct host *h)
                                            .members = cluster.members,
                                            .revoked = h->record.revoked,
                                            .settings = host_shared_settings(h),
+                                           .shared =
+                                               notes_of(h->arena, cluster.roles, NOTE_SETTINGS),
                                            .cas = h->cas};
     const char *text = host_record_text(h->arena, &invitation);
     if (out[0] == '\0') {
+        host_check(h, private_output_ensure(&h->ec));
         (void)fputs(text, stdout);
         return;
     }
@@ -132,10 +141,109 @@ static void call(struct host *h, const struct target *cluster, const char *metho
                            "the application was not invited"));
 }
 
+struct rights {
+    const char *const *roles; /* besides the user's own */
+    Authpb__Permission **permissions;
+    size_t n_permissions;
+    bool has_password;
+};
+
+static struct rights rights_of_flags(struct host *h)
+{
+    const char *const *prefixes = flag(&h->flags, OPT_PREFIX)->list;
+    struct rights rights = {
+        .roles = flag(&h->flags, OPT_ROLE)->list,
+        .permissions = xarena_calloc(h->arena, string_list_count(prefixes) + 1, sizeof(void *)),
+        .has_password = flag_yes(&h->flags, OPT_PASSWORD)};
+    STRINGS_EACH (prefix, prefixes) {
+        struct slice end = key_prefix_end(h->arena, slice_str(*prefix));
+        Authpb__Permission *p = xarena_alloc(h->arena, sizeof(*p));
+        authpb__permission__init(p);
+        p->permtype = flag_yes(&h->flags, OPT_READ_ONLY) ? AUTHPB__PERMISSION__TYPE__READ
+                                                         : AUTHPB__PERMISSION__TYPE__READWRITE;
+        p->key = (ProtobufCBinaryData){strlen(*prefix), (uint8_t *)(uintptr_t)*prefix};
+        p->range_end = (ProtobufCBinaryData){end.len, (uint8_t *)(uintptr_t)end.data};
+        rights.permissions[rights.n_permissions++] = p;
+    }
+    return rights;
+}
+
+/* The API tells whether a user has a password only in its refusal of a wrong one. */
+static bool has_password(struct host *h, const struct target *cluster, const char *user)
+{
+    Etcdserverpb__AuthenticateRequest login = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    login.name = ASK_TEXT(user);
+    login.password = ASK_TEXT(random_hex(h->arena, PASSWORD_BYTES));
+    enum err e = ask_call(h, cluster->url, "Auth/Authenticate", &login.base, NULL, NULL);
+    bool has = str_ends(h->ec.text, err_text(ERR_AUTH_FAILED));
+    host_check(h, has || str_ends(h->ec.text, err_text(ERR_NO_PASSWORD_USER)) ? OK : e);
+    return has;
+}
+
+static struct rights rights_of_user(struct host *h, const struct target *cluster, const char *name)
+{
+    Etcdserverpb__AuthUserGetRequest user = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    Etcdserverpb__AuthRoleGetRequest role = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    const Etcdserverpb__AuthUserGetResponse *granted = NULL;
+    const Etcdserverpb__AuthRoleGetResponse *own = NULL;
+    user.name = role.role = ASK_TEXT(name);
+    struct rights rights = {.has_password = flag(&h->flags, OPT_PASSWORD)->changed
+                                                ? flag_yes(&h->flags, OPT_PASSWORD)
+                                                : has_password(h, cluster, name)};
+    host_check(h, ask_call(h, cluster->url, "Auth/UserGet", &user.base,
+                           &etcdserverpb__auth_user_get_response__descriptor, &granted));
+    for (size_t i = 0; i < granted->n_roles; i++) {
+        if (!str_eq(granted->roles[i], name)) {
+            rights.roles = string_list_with(h->arena, rights.roles, granted->roles[i]);
+            continue;
+        }
+        host_check(h, ask_call(h, cluster->url, "Auth/RoleGet", &role.base,
+                               &etcdserverpb__auth_role_get_response__descriptor, &own));
+        rights.permissions = own->perm;
+        rights.n_permissions = own->n_perm;
+    }
+    return rights;
+}
+
+/* The application's newest certificate. Its user is NULL if the application has none. */
+static struct issued find_newest(struct host *h, const struct target *cluster)
+{
+    const Etcdserverpb__AuthUserListResponse *list = NULL;
+    host_check(h, ask_call(h, cluster->url, "Auth/UserList", NULL,
+                           &etcdserverpb__auth_user_list_response__descriptor, &list));
+    const char **users = xarena_calloc(h->arena, list->n_users + 1, sizeof(*users));
+    for (size_t i = 0; i < list->n_users; i++) {
+        users[i] = list->users[i];
+    }
+    LINKED_EACH (app, issued_newest(h->arena, (struct auth_names){users, cluster->roles})) {
+        if (str_eq(app->application, flag_text(&h->flags, OPT_USER))) {
+            return *app;
+        }
+    }
+    return (struct issued){0};
+}
+
+static struct rights choose_rights(struct host *h, const struct target *cluster,
+                                   const struct issued *newest)
+{
+    if (newest->user == NULL || flag(&h->flags, OPT_PREFIX)->changed ||
+        flag(&h->flags, OPT_ROLE)->changed || flag(&h->flags, OPT_READ_ONLY)->changed) {
+        return rights_of_flags(h);
+    }
+    if (newest->is_doubtful) {
+        host_fail(h,
+                  "%s has several users, and it is unknown which is the newest. Delete those that "
+                  "are out of use, or give --prefix or --role.",
+                  newest->application);
+    }
+    printf("It keeps the rights of %s.\n", newest->user);
+    return rights_of_user(h, cluster, newest->user);
+}
+
 /* Creates the user and its role. The user comes first: if the command failed in between, a role
  * without its user would be taken for a revocation (notes.h). */
 static void add_user(struct host *h, const struct target *cluster, const char *name,
-                     const char *password)
+                     const char *password, const struct rights *rights)
 {
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Etcdserverpb__AuthUserAddRequest user = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
@@ -143,24 +251,17 @@ static void add_user(struct host *h, const struct target *cluster, const char *n
     Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
     Etcdserverpb__AuthRoleGrantPermissionRequest allow =
         ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
-    Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     user.name = role.name = grant.user = allow.name = ASK_TEXT(name);
     user.password = ASK_TEXT(str_or(password, ""));
     user.options = &options;
     options.no_password = password == NULL;
     call(h, cluster, "Auth/UserAdd", &user.base);
     call(h, cluster, "Auth/RoleAdd", &role.base);
-    allow.perm = &permission;
-    permission.permtype = flag_yes(&h->flags, OPT_READ_ONLY) ? AUTHPB__PERMISSION__TYPE__READ
-                                                             : AUTHPB__PERMISSION__TYPE__READWRITE;
-    STRINGS_EACH (prefix, flag(&h->flags, OPT_PREFIX)->list) {
-        struct slice end = key_prefix_end(h->arena, slice_str(*prefix));
-        permission.key = (ProtobufCBinaryData){strlen(*prefix), (uint8_t *)(uintptr_t)*prefix};
-        permission.range_end = (ProtobufCBinaryData){end.len, (uint8_t *)(uintptr_t)end.data};
+    for (size_t i = 0; i < rights->n_permissions; i++) {
+        allow.perm = rights->permissions[i];
         call(h, cluster, "Auth/RoleGrantPermission", &allow.base);
     }
-    STRINGS_EACH (granted,
-                  string_list_union(h->arena, STRINGS(name), flag(&h->flags, OPT_ROLE)->list)) {
+    STRINGS_EACH (granted, string_list_union(h->arena, STRINGS(name), rights->roles)) {
         grant.role = ASK_TEXT(*granted);
         call(h, cluster, "Auth/UserGrantRole", &grant.base);
     }
@@ -200,6 +301,8 @@ static void invite_application(struct host *h)
             host_fail(h, "there is no role %s", str_quote(a, *role));
         }
     }
+    const struct issued newest = find_newest(h, &cluster);
+    const struct rights rights = choose_rights(h, &cluster, &newest);
     if (!files_exist(out)) {
         host_check(h, make_parents(path_join(a, out, "env"), &h->ec));
         give_to_caller(h, out);
@@ -210,8 +313,8 @@ static void invite_application(struct host *h)
     }
     const char *user = str_printf(a, "%s+%s", flag_text(&h->flags, OPT_USER),
                                   random_hex(a, INVITATION_ID_DIGITS / 2));
-    const char *password = flag_yes(&h->flags, OPT_PASSWORD) ? random_hex(a, PASSWORD_BYTES) : NULL;
-    add_user(h, &cluster, user, password);
+    const char *password = rights.has_password ? random_hex(a, PASSWORD_BYTES) : NULL;
+    add_user(h, &cluster, user, password, &rights);
     const struct credentials made = keys_issue_client(a, &h->cas, password == NULL ? user : NULL,
                                                       (int)flag_number(&h->flags, OPT_DAYS));
     /* ca.pem gets only the current CA, even while the old one is being replaced. So the application
@@ -221,11 +324,14 @@ static void invite_application(struct host *h)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         write_file(h, path_join(a, out, application_files[i]), texts[i]);
     }
+    /* The note comes last, so that an interrupted invitation never counts as the newest. */
+    int64_t end_s = pki_dates_of(slice_str(made.certificate)).until_s;
+    host_check(h, ask_set_note(h, &cluster, NOTE_CERTIFICATE,
+                               issued_text(a, user, end_s, newest.number + 1), true));
     char end[TIMESTAMP_BYTES];
-    (void)timestamp_format(pki_dates_of(slice_str(made.certificate)).until_s * TIMESTAMP_SECOND,
-                           TIMESTAMP_SECONDS, end);
+    (void)timestamp_format(end_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS, end);
     printf("Wrote ca.pem, cert.pem, key.pem and env into %s, for the user %s.\n", out, user);
-    if (flag(&h->flags, OPT_PREFIX)->n_list + flag(&h->flags, OPT_ROLE)->n_list == 0) {
+    if (rights.n_permissions + string_list_count(rights.roles) == 0) {
         printf("Without --prefix or --role, it may read the metrics, but no key.\n");
     }
     printf("Its certificate is valid until %.10s; invite it again before then.\n"

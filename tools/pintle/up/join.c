@@ -17,8 +17,11 @@
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/own_log.h"
 
 #define METRICS_MS 5000u
+#define DATE_PAUSE_MS 20
+#define DATE_ASKS_MAX 60 /* with their pauses, more than a second */
 
 struct join {
     struct host_record invitation;
@@ -84,6 +87,22 @@ static void refuse_unless_allowed(struct host *h, const struct join *j)
             "not restored from this host's. If that cluster is the right one, add --discard %s "
             "to set the store aside.",
             j->data.history, j->target.url, j->target.history, j->data.history);
+    case JOIN_LATER_WRITES:
+        host_fail(h,
+                  "this host's store %s that the cluster at %s lacks, and that its restore or "
+                  "recovery has not given up. To keep them instead of that cluster's, stop it, and "
+                  "run `pintle recover` on this host. To set them aside, add --discard %s.",
+                  plan->n_later_writes > 0
+                      ? str_printf(h->arena, "has %zu or more writes", plan->n_later_writes)
+                      : "may have writes",
+                  j->target.url, j->data.history);
+    case JOIN_HOME_SERVES:
+        host_fail(h,
+                  "this host is a member of another cluster, of history %s, which is serving. The "
+                  "cluster at %s has history %s. If that one was founded by mistake, join its host "
+                  "to this cluster instead. To move this host, first remove it with `pintlectl "
+                  "member remove`, or stop all members of its cluster.",
+                  j->data.history, j->target.url, j->target.history);
     case JOIN_WAS_REMOVED:
         host_fail(h,
                   "this host's member was removed from the cluster. To set its store aside and "
@@ -106,12 +125,78 @@ static void refuse_unless_allowed(struct host *h, const struct join *j)
     }
 }
 
+/* Converts a time of this host's clock to the clock of the member at `url`. The Date header of each
+ * reply bounds how far that clock is ahead. It has whole seconds, so this asks until it changes.
+ * Unless the clocks may agree, the result is the latest possible time. 0: unknown. */
+static uint64_t time_at(struct host *h, const char *url, uint64_t own_ms)
+{
+    CURL *curl = curl_easy_init();
+    ASSERT(curl != NULL);
+    (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    int64_t least_ms = INT64_MIN, most_ms = INT64_MAX;
+    for (int64_t i = 0, first_ms = 0, there_ms = 0; i < DATE_ASKS_MAX && there_ms == first_ms;
+         i++) {
+        struct bytes body = {0};
+        struct curl_header *date = NULL;
+        (void)poll(NULL, 0, DATE_PAUSE_MS);
+        int64_t before_ms = (int64_t)(clock_wall_ns(clock_real()) / 1000000u);
+        CURLcode code = metrics_page_get(curl, &h->tls, str_printf(h->arena, "%s/version", url),
+                                         METRICS_MS, &body);
+        bytes_deinit(&body);
+        if (code != CURLE_OK ||
+            curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &date) != CURLHE_OK) {
+            break;
+        }
+        there_ms = (int64_t)curl_getdate(date->value, NULL) * 1000;
+        first_ms = i == 0 ? there_ms : first_ms;
+        least_ms = MAX(least_ms, there_ms - (int64_t)(clock_wall_ns(clock_real()) / 1000000u));
+        most_ms = MIN(most_ms, there_ms + 1000 - before_ms);
+    }
+    curl_easy_cleanup(curl);
+    if (own_ms == 0 || most_ms == INT64_MAX) {
+        return 0;
+    }
+    return least_ms <= 0 && most_ms >= 0 ? own_ms : (uint64_t)MAX((int64_t)own_ms + most_ms, 0);
+}
+
+/* The host's own cluster, if that has a quorum. It may have other CAs than the target. */
+static const struct target *ask_home(struct host *h, const struct join *j)
+{
+    if (!host_has_keys(h)) {
+        return NULL;
+    }
+    const struct authorities cas = h->cas;
+    host_use_cas(h, h->record.cas);
+    const struct target *home =
+        ask_quorum_of(h, ask_urls_of(h, h->record.members), j->data.cluster_id);
+    host_use_cas(h, cas);
+    return home;
+}
+
+/* Gathers the facts that take time only if the plan depends on them. */
+static struct join_plan make_plan(struct host *h, const struct join *j, struct join_facts facts)
+{
+    const struct join_plan plan = join_decide(&facts);
+    if (plan.leaves) {
+        facts.home = ask_home(h, j);
+    } else if (plan.verdict == JOIN_LATER_WRITES) {
+        facts.log = own_log_read(h, &j->data);
+        /* The position alone may settle it, which saves comparing the clocks. */
+        uint64_t own_ms = facts.log.written_ms;
+        facts.log.written_ms = 0;
+        if (join_decide(&facts).verdict == JOIN_LATER_WRITES) {
+            facts.log.written_ms = time_at(h, j->target.url, own_ms);
+        }
+    }
+    return join_decide(&facts);
+}
+
 static void decide(struct host *h, struct join *j, const char *const *urls)
 {
     j->target = ask_target(h, urls);
     host_follow_notes(h, notes_of(h->arena, j->target.roles, NOTE_CA));
     const char *address = choose_address(h, &j->target);
-    host_choose_settings(h, j->invitation.settings, address);
+    host_choose_settings(h, host_take_shared(h, &j->target, &j->invitation), address);
     const struct join_facts facts = {.target = &j->target,
                                      .data = j->data,
                                      .name = host_setting(h, OPT_NAME),
@@ -119,15 +204,15 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
                                      .is_name_given = flag(&h->flags, OPT_NAME)->changed,
                                      .may_replace = flag_yes(&h->flags, OPT_REPLACE),
                                      .discard = flag_text(&h->flags, OPT_DISCARD)};
-    j->plan = join_decide(&facts);
+    j->plan = make_plan(h, j, facts);
     refuse_unless_allowed(h, j);
     if (j->plan.verdict == JOIN_STAY && h->saved != NULL) {
-        /* A host that is a member already keeps its saved settings, because the invitation's may be
-         * older. */
+        /* A host that is a member already keeps its saved settings. */
         host_choose_settings(h, NULL, address);
     }
     host_set_name(h, j->plan.name);
     host_check_settings(h);
+    host_check_joining_quota(h, &j->target);
 }
 
 /* --- changing the cluster. These leave an error's cause in h->ec, and the caller retries. --- */
@@ -190,10 +275,9 @@ static enum err remove_namesake(struct host *h, const struct join *j)
         ask_call(h, j->target.url, "Cluster/MemberRemove", &request.base, NULL, NULL) != OK) {
         return err_wrap(&h->ec, ERR_IO, "cannot replace %s", j->plan.name);
     }
-    printf(
-        "Removed the member %s at %s. Its host still has the keys of the CAs, so unless its disk "
-        "is erased, replace the CAs (docs/security.md).\n",
-        j->plan.name, j->plan.namesake->peer_url);
+    printf("Removed the member %s at %s. Its host still has the keys of the CAs, and `pintlectl "
+           "status` says what to do.\n",
+           j->plan.name, j->plan.namesake->peer_url);
     return OK;
 }
 
@@ -279,6 +363,7 @@ void up_join_run(struct host *h)
         return;
     }
     get_listed(h, &j);
+    host_note_join(h, &j.target, j.plan.self, j.plan.verdict == JOIN_STAY);
     if (j.plan.verdict == JOIN_STAY) {
         printf("This host is a member of that cluster already, and keeps its data.\n");
         host_announce_address(h, &j.target, j.plan.self->id);
@@ -291,10 +376,11 @@ void up_join_run(struct host *h)
     if (j.plan.verdict != JOIN_STAY || !is_recorded || host_has_changes(h)) {
         host_stop(h);
         /* Read the data directory again. A member that was waiting for its data may have received
-         * some before it stopped, which changes the plan. */
+         * some before it stopped, and one that was serving may have taken writes. */
         const struct local_data before = j.data;
         j.data = host_read_data(h);
-        if (j.data.kind != before.kind || j.data.cluster_id != before.cluster_id) {
+        if (j.data.kind != before.kind || j.data.cluster_id != before.cluster_id ||
+            (j.plan.sets_aside && h->has_stopped_service)) {
             decide(h, &j, endpoints_of(h, &j.invitation));
         }
         if (j.plan.self == NULL) {

@@ -16,90 +16,18 @@
 #include "base/clock.h"
 #include "base/linked.h"
 #include "base/string_list.h"
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/own_member.h"
-#include "tools/pintle/state/keys.h"
+#include "tools/cli/text.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
-#include "tools/pintle/up/draft.h"
+#include "tools/pintle/up/own_log.h"
+#include "tools/pintle/up/restore.h"
 
 #define MARKER "unfinished-restore" /* in the state directory */
-#define USERS_SHOWN_MAX 50u
 #define NEXT_STEPS                                                                                 \
     "On each other host, run: ssh THIS-HOST sudo pintle invite | sudo pintle up --join -\n"
-
-struct restore {
-    const char *command; /* the command and the arguments that choose its source */
-    struct host_record invitation;
-    bool has_invitation, has_new_cas;
-    struct local_data data;
-    struct draft draft;
-    struct old_member *old;
-};
-
-/* --- the old members --- */
-
-static void add_old(struct host *h, struct restore *r, const char *name, const char *url)
-{
-    struct old_member **link = &r->old;
-    while (*link != NULL && !str_eq((*link)->url, url)) {
-        link = &(*link)->next;
-    }
-    if (*link == NULL && url[0] != '\0' && !str_eq(url, host_url(h, OPT_ADVERTISE_CLIENT_URLS))) {
-        *link = xarena_alloc(h->arena, sizeof(**link));
-        **link = (struct old_member){.name = name, .url = url};
-    }
-}
-
-/* Adds the other members of a list to r->old. A member that never ran has no client URL, and is
- * skipped. It has no data that it could come back with. */
-static void add_members(struct host *h, struct restore *r, const struct known_member *members)
-{
-    LINKED_EACH (m, members) {
-        if (m->id != h->record.member_id && m->id != r->data.member_id) {
-            add_old(h, r, m->name, m->client_url);
-        }
-    }
-}
-
-static const char *const *old_urls(struct host *h, const struct restore *r)
-{
-    const char *const *urls = NULL;
-    LINKED_EACH (m, r->old) {
-        urls = string_list_with(h->arena, urls, m->url);
-    }
-    return urls;
-}
-
-/* Fails unless all old members are known to be stopped, because they could go on serving the old
- * data beside the new cluster. Anything that listens at an old member's address counts as that
- * member, since it may be frozen or have other CAs. But the address may now belong to another
- * program. The operator can say so by giving its URL to --gone, which is believed only if the
- * listener does not share this cluster's CAs. */
-static void refuse_unless_gone(struct host *h, struct restore *r)
-{
-    const char *const *gone = flag(&h->flags, OPT_GONE)->list;
-    const bool *listens = ask_who_listens(h, old_urls(h, r));
-    LINKED_EACH (m, r->old) {
-        m->answers =
-            *listens++ && !(str_in(m->url, gone) && ask_each(h, STRINGS(m->url))->is_refused);
-    }
-    const struct restore_obstacles found = restore_obstacles_of(h->arena, r->old, gone);
-    if (found.answering != NULL) {
-        host_fail(h,
-                  "nothing was changed, because old members still answer: %s. Stop them, with "
-                  "`sudo systemctl stop pintle` on their hosts, and name them with --gone. If "
-                  "another program has taken such an address, also give --gone its URL.",
-                  str_join(h->arena, found.answering, ", "));
-    }
-    if (found.unnamed != NULL) {
-        host_fail(h,
-                  "nothing was changed, because these old members are silent, and may only be cut "
-                  "off: %s. If you are sure that they are stopped or lost, add --gone %s.",
-                  str_join(h->arena, found.unnamed, ", "),
-                  str_join(h->arena, string_list_union(h->arena, gone, found.unnamed), ","));
-    }
-}
 
 /* --- the plan --- */
 
@@ -114,43 +42,7 @@ static int64_t known_revision(const struct host *h, const struct restore *r)
                MAX(h->record.revision, r->invitation.revision));
 }
 
-static const char *const *known_revocations(struct host *h, const struct restore *r)
-{
-    const char *const *known =
-        host_record_append(h->arena, h->record.revoked, r->invitation.revoked);
-    const char *const *users = auth_names(engine_auth(r->draft.engine), h->arena).users;
-    size_t n_users = string_list_count(users);
-    const char **present = xarena_calloc(h->arena, n_users + 1, sizeof(*present));
-    size_t n = 0;
-    STRINGS_EACH (user, known) {
-        if (n < n_users && notes_is_invited(*user) &&
-            bsearch(user, users, n_users, sizeof(*users), string_list_order) != NULL) {
-            present[n++] = *user;
-        }
-    }
-    return present;
-}
-
-static void print_users(struct host *h, const struct restore *r)
-{
-    const char *const *revoked = known_revocations(h, r);
-    size_t n = 0;
-    printf("  Authentication will be on. The users are: root");
-    STRINGS_EACH (user, auth_names(engine_auth(r->draft.engine), h->arena).users) {
-        if (!str_eq(*user, "root") && !str_in(*user, revoked) && ++n <= USERS_SHOWN_MAX) {
-            printf(", %s", host_record_member(h->arena, 0, *user, NULL, NULL)->name);
-        }
-    }
-    if (n > USERS_SHOWN_MAX) {
-        printf(", and %zu more, which `pintlectl user list` will show", n - USERS_SHOWN_MAX);
-    }
-    printf(".\n  Delete any that was revoked without this host's knowledge.\n");
-    if (revoked[0] != NULL) {
-        printf("  These stay revoked: %s.\n", str_join(h->arena, revoked, ", "));
-    }
-}
-
-static void print_consequences(struct host *h, const struct restore *r)
+static void print_consequences(struct host *h, struct restore *r)
 {
     printf("  This host becomes the only member of a new cluster, as %s at %s.\n",
            host_setting(h, OPT_NAME), host_url(h, OPT_ADVERTISE_CLIENT_URLS));
@@ -159,40 +51,71 @@ static void print_consequences(struct host *h, const struct restore *r)
     if (r->data.kind == DATA_MEMBER) {
         printf("  This host's store, of history %s, is set aside.\n", r->data.history);
     }
-    if (r->has_new_cas) {
+    if (r->is_copy) {
+        printf("  It is a copy, with new CAs and no bucket, and does not affect its original. It "
+               "keeps the backup's users and passwords, but each client needs a new invitation.\n");
+    } else if (r->has_new_cas) {
         printf("  Without --invitation the cluster gets new CAs, so each application needs a new "
                "invitation.\n");
     }
-    if (r->old != NULL) {
-        printf("  Warning: if a majority of the old members returns, it serves the old data, and "
-               "takes "
-               "writes that this cluster never sees. `pintlectl status` keeps asking: %s\n",
-               str_join(h->arena, old_urls(h, r), ", "));
-    }
+    restore_print_old(h, r);
 }
 
-/* Fails unless h->cas are the CAs that the backup names in its notes (`noted`), or their
- * successors. Unrelated CAs would lock the cluster's applications out, and older ones would bring
- * back keys that were replaced.
- *
- * There are two exceptions. A blank host without an invitation creates new CAs. And a snapshot of a
- * cluster that `up` did not make names no CAs, so the host may keep its own. */
-static void check_cas(struct host *h, const struct restore *r, const char *const *noted)
+/* The new store is written without free pages, but with the old revisions that the draft has. */
+static void refuse_unless_it_fits(struct host *h, const struct restore *r)
 {
-    bool are_the_backups = r->has_new_cas || (noted[0] == NULL && !r->has_invitation);
-    STRINGS_EACH (print,
-                  string_list_with(h->arena, h->cas.former, keys_fingerprint(h->arena, &h->cas))) {
-        are_the_backups |= str_in(*print, noted);
-    }
-    if (!are_the_backups) {
+    const struct backend_stats stats = engine_backend_stats(r->draft.engine);
+    bool compresses = false;
+    int64_t quota = 0;
+    /* host_check_settings has accepted both values. */
+    (void)!text_bool(host_setting(h, OPT_COMPRESS_VALUES), &compresses, NULL);
+    (void)str_to_int(host_setting(h, OPT_QUOTA_BACKEND_BYTES), &quota);
+    quota = quota != 0 ? quota : QUOTA_DEFAULT_BYTES;
+    int64_t size = compresses ? backend_db_size_in_use(stats) : backend_plain_bytes(stats);
+    if (quota > 0 && size >= quota) {
         host_fail(h,
-                  "the CAs of %s are not those of the backup. They are of another cluster, or were "
-                  "replaced. Give --invitation a current one of the backup's cluster.",
-                  r->has_invitation ? "the invitation" : "this host");
+                  "nothing was changed, because the store takes %" PRId64 " bytes%s, and would "
+                  "refuse all writes under its quota of %" PRId64 ". Add --quota-backend-bytes "
+                  "%" PRId64 ".",
+                  size, compresses ? "" : " without compression", quota, 2 * size);
     }
 }
 
 /* --- carrying it out --- */
+
+/* The notes of the histories that the new cluster replaces: those of its source, of this host's
+ * store, and of the cluster that the host's record names. The member must be stopped. */
+static const char *const *notes_of_given_up(struct host *h, const struct restore *r)
+{
+    struct arena *a = h->arena;
+    const struct known_member *const lists[] = {h->record.members, r->invitation.members,
+                                                notes_members(a, r->draft.engine)};
+    const char *const *ids = NULL, *const *notes = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        LINKED_EACH (m, lists[i]) {
+            ids = string_list_union(a, ids, STRINGS(str_printf(a, "%" PRIx64, m->id)));
+        }
+    }
+    size_t n = string_list_count(h->record.histories);
+    const char *own = r->data.kind == DATA_MEMBER ? r->data.history : NULL;
+    const char *const *histories = string_list_union(a, STRINGS(r->taken.history), STRINGS(own));
+    histories = string_list_union(a, histories, n > 0 ? &h->record.histories[n - 1] : NULL);
+    STRINGS_EACH (history, histories) {
+        bool is_source = str_eq(*history, str_or(r->taken.history, ""));
+        struct given_up note = is_source ? r->taken : (struct given_up){.history = *history};
+        note.time_ms = r->began_ms;
+        note.member_ids = ids;
+        if (r->began_ms != 0 && str_eq(*history, str_or(own, ""))) {
+            const struct log_position end = own_log_read(h, &r->data).end;
+            if (log_position_is_after(end, (struct log_position){note.term, note.index})) {
+                note.term = end.term;
+                note.index = end.index;
+            }
+        }
+        notes = string_list_with(a, notes, given_up_text(a, &note));
+    }
+    return notes;
+}
 
 static const char *marker_of(struct host *h, const struct restore *r, uint64_t cluster_id)
 {
@@ -230,8 +153,11 @@ static void carry_out(struct host *h, struct restore *r)
     struct arena *a = h->arena;
     const struct draft *d = &r->draft;
     host_stop(h);
+    restore_claim_port(h, r);
     r->data = host_read_data(h);
-    const struct draft_edits edits = {known_revocations(h, r), old_urls(h, r)};
+    struct draft_edits edits = {.gone = restore_old_urls(h, r),
+                                .notes = r->is_copy ? NULL : notes_of_given_up(h, r),
+                                .is_copy = r->is_copy};
     const char *const *ancestors =
         notes_of(a, auth_names(engine_auth(d->engine), a).roles, NOTE_RESTORED_FROM);
 
@@ -239,8 +165,11 @@ static void carry_out(struct host *h, struct restore *r)
     h->record.revoked = host_record_append(a, h->record.revoked, r->invitation.revoked);
     h->record.revision = restore_revision(known_revision(h, r), now_us());
     struct host_record next = draft_new_record(h);
-    next.histories =
-        host_record_append(a, next.histories, string_list_union(a, ancestors, STRINGS(d->history)));
+    ancestors = r->is_copy ? NULL : string_list_union(a, ancestors, STRINGS(d->history));
+    next.histories = host_record_append(a, next.histories, ancestors);
+    edits.notes = string_list_union(a, edits.notes, restore_succeed(h, r, &next));
+    edits.notes =
+        string_list_union(a, edits.notes, host_holder_notes(h, r->has_new_cas ? NULL : r->old));
     draft_finish(h, &r->draft, &edits, &next, next.revision);
     host_write_state(h);
     host_check(h, replace_file(path_join(a, h->state_dir, MARKER),
@@ -249,6 +178,7 @@ static void carry_out(struct host *h, struct restore *r)
     h->record = next;
     host_write_state(h);
     printf("The new cluster begins at revision %" PRId64 ".\n", next.revision);
+    restore_release_port(h, r);
     host_start(h, NEXT_STEPS);
 }
 
@@ -258,46 +188,45 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
 {
     struct draft *d = &r->draft;
     draft_open(h, d);
-    const char *const *roles = auth_names(engine_auth(d->engine), h->arena).roles;
-    check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
-    add_members(h, r, notes_members(h->arena, d->engine));
-    STRINGS_EACH (url, notes_of(h->arena, roles, NOTE_GONE)) {
-        add_old(h, r, "", *url);
+    r->taken = (struct given_up){.history = d->history, .revision = engine_revision(d->engine)};
+    if (!r->may_lack_writes) {
+        r->taken.term = engine_applied_term(d->engine);
+        r->taken.index = engine_applied_index(d->engine);
     }
+    restore_keep_access(h, r);
+    const char *const *roles = auth_names(engine_auth(d->engine), h->arena).roles;
+    restore_check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
+    if (r->is_copy) {
+        restore_check_copy(h, r);
+    } else {
+        restore_add_members(h, r, notes_members(h->arena, d->engine));
+        STRINGS_EACH (url, notes_of(h->arena, roles, NOTE_GONE)) {
+            restore_add_old(h, r, "", *url);
+        }
+    }
+    restore_choose_shared(h, r);
+    refuse_unless_it_fits(h, r);
     printf("Plan:\n  Restore revision %" PRId64 " of history %s, from %s.\n  %s\n",
            engine_revision(d->engine), str_or(d->history, "unknown"), d->source, loss);
     print_consequences(h, r);
-    print_users(h, r);
+    restore_print_shared(h);
+    restore_print_users(h, r);
     if (restore_revision(known_revision(h, r), now_us()) ==
         restore_revision(known_revision(h, r), 0)) {
         printf("  Warning: this host's clock seems to be behind. Correct it, or the revisions of a "
                "restore that this host has not seen may be used again.\n");
     }
     if (r->data.kind == DATA_MEMBER && !str_eq(r->data.history, str_or(d->history, ""))) {
-        printf("  That is not this host's present history, so its peers will need --discard %s to "
-               "join.\n",
+        printf("  That is not this host's present history. All writes of history %s are lost "
+               "too.\n",
                r->data.history);
     }
-    refuse_unless_gone(h, r);
+    restore_refuse_unless_gone(h, r);
     if (flag_yes(&h->flags, OPT_APPLY)) {
         carry_out(h, r);
     } else {
         printf("Nothing was changed. To carry this out, add --apply.\n");
         draft_drop(d);
-    }
-}
-
-/* Chooses the CAs of the new cluster. An invitation that was made during a replacement of the CAs
- * also has the old ones. They are dropped, because the cluster may have stopped trusting them
- * since, and it can no longer be asked. */
-static void choose_cas(struct host *h, struct restore *r)
-{
-    r->has_new_cas = h->record.phase < PHASE_ADDED && !r->has_invitation;
-    keys_drop_old(&r->invitation.cas);
-    if (r->has_new_cas) {
-        host_use_cas(h, keys_create(h->arena));
-    } else {
-        host_choose_cas(h, r->has_invitation ? &r->invitation : NULL);
     }
 }
 
@@ -307,11 +236,14 @@ static bool prepare(struct host *h, struct restore *r)
     host_lock(h);
     host_refuse_foreign_settings(h);
     r->data = host_read_data(h);
-    choose_cas(h, r);
+    restore_choose_cas(h, r);
     host_choose_settings(h, h->saved == NULL ? r->invitation.settings : NULL, NULL);
     host_check_settings(h);
     if (finish_interrupted(h, r)) {
         return false;
+    }
+    if (r->is_copy) {
+        restore_check_copy(h, r);
     }
     bool is_blank = h->record.phase == PHASE_NONE && h->saved == NULL;
     if (r->data.kind == DATA_FOREIGN || (is_blank && r->data.kind == DATA_MEMBER)) {
@@ -322,12 +254,12 @@ static bool prepare(struct host *h, struct restore *r)
         host_fail(h, "%s holds no store. Choose another survivor, or run `pintle restore`.",
                   h->data_dir);
     }
-    add_members(h, r, h->record.members);
-    add_members(h, r, r->invitation.members);
+    restore_add_members(h, r, h->record.members);
+    restore_add_members(h, r, r->invitation.members);
     if (flag_yes(&h->flags, OPT_APPLY)) {
         /* Check this early too, before the slow work on the draft, and before this member is
          * stopped. */
-        refuse_unless_gone(h, r);
+        restore_refuse_unless_gone(h, r);
     }
     return true;
 }
@@ -343,13 +275,18 @@ static void read_invitation(struct host *h, struct restore *r)
 void up_restore_run(struct host *h)
 {
     const char *source = h->flags.n_args > 0 ? h->flags.args[0] : "";
-    struct restore r = {.command =
-                            str_join(h->arena,
-                                     STRINGS("restore", source, flag_text(&h->flags, OPT_TO_TIME),
-                                             flag_text(&h->flags, OPT_TO_REVISION),
-                                             flag_text(&h->flags, OPT_HISTORY)),
-                                     "\n")};
+    bool is_copy = flag_yes(&h->flags, OPT_COPY);
+    struct restore r = {.began_ms = (uint64_t)now_us() / 1000u,
+                        .is_copy = is_copy,
+                        .command = str_join(h->arena,
+                                            STRINGS(is_copy ? "copy" : "restore", source,
+                                                    flag_text(&h->flags, OPT_TO_TIME),
+                                                    flag_text(&h->flags, OPT_TO_REVISION),
+                                                    flag_text(&h->flags, OPT_HISTORY)),
+                                            "\n")};
     read_invitation(h, &r);
+    const char *bucket = is_copy ? restore_begin_copy(h, &r) : "";
+    source = source[0] != '\0' ? source : bucket;
     if (!prepare(h, &r)) {
         return;
     }
@@ -359,10 +296,12 @@ void up_restore_run(struct host *h)
     }
     draft_begin(h, &r.draft);
     draft_read_backups(h, &r.draft, source);
+    r.backups = source;
     conclude(h, &r,
-             r.data.kind == DATA_MEMBER ? "All later writes are lost. To keep all that this host "
-                                          "has, use `pintle recover` instead."
-                                        : "All later writes are lost.");
+             is_copy                      ? "The copy lacks all later writes."
+             : r.data.kind == DATA_MEMBER ? "All later writes are lost. To keep all that this host "
+                                            "has, use `pintle recover` instead."
+                                          : "All later writes are lost.");
 }
 
 /* --- recover --- */
@@ -370,6 +309,10 @@ void up_restore_run(struct host *h)
 #define RECOVERY_LOSS                                                                              \
     "Writes that this host has not received are lost. Of several survivors, choose the highest "   \
     "term, and then the highest index."
+#define REPAIR_WARNING                                                                             \
+    "\n  Warning: this store is under repair, and may lack acknowledged writes that its log "      \
+    "seems "                                                                                       \
+    "to have. So this needs --accept-loss, and the joins of other survivors need --discard."
 
 /* Prints the plan of `recover` for a running member, from its status. The member's files cannot be
  * read while it runs, and a command without --apply must not stop it. */
@@ -380,15 +323,11 @@ static void plan_from_status(struct host *h, struct restore *r)
         host_fail(
             h, "this host's member runs, but gives no status. Stop it, and repeat this command.");
     }
-    if (ask_is_under_repair(own->status)) {
-        host_fail(h, "this host's member is under repair. Choose another survivor, or stop this "
-                     "one and repeat the command.");
-    }
     printf("Plan:\n  Restore this host's store, which has reached revision %" PRId64
-           ". Stop the member to see its term and index.\n  " RECOVERY_LOSS "\n",
-           own->status->header->revision);
+           ". Stop the member to see its term and index.\n  " RECOVERY_LOSS "%s\n",
+           own->status->header->revision, ask_is_under_repair(own->status) ? REPAIR_WARNING : "");
     print_consequences(h, r);
-    refuse_unless_gone(h, r);
+    restore_refuse_unless_gone(h, r);
     printf("Nothing was changed. To carry this out, add --apply.\n");
 }
 
@@ -403,9 +342,11 @@ static void read_own_store(struct host *h, struct restore *r)
             "cannot read this host's store: %s. Choose another survivor, or run `pintle restore`.",
             h->ec.text);
     }
-    if (own.is_under_repair) {
-        host_fail(h, "this host's store was under repair, and may lack acknowledged writes. Choose "
-                     "another survivor, or run `pintle restore`.");
+    r->may_lack_writes = own.is_under_repair;
+    if (r->may_lack_writes && flag_yes(&h->flags, OPT_APPLY) &&
+        !flag_yes(&h->flags, OPT_ACCEPT_LOSS)) {
+        host_fail(h, "nothing was changed, because this host's store is under repair, and may lack "
+                     "acknowledged writes. Choose another survivor, or add --accept-loss.");
     }
     uint64_t term = own.n_entries > 0 ? own.entries[own.n_entries - 1].term : own.applied_term;
     d->source = str_printf(
@@ -433,6 +374,6 @@ void up_recover_run(struct host *h)
     host_stop(h);
     draft_begin(h, &r.draft);
     read_own_store(h, &r);
-    conclude(h, &r, RECOVERY_LOSS);
+    conclude(h, &r, r.may_lack_writes ? RECOVERY_LOSS REPAIR_WARNING : RECOVERY_LOSS);
     host_resume(h);
 }

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "api/etcd/admission.h"
 #include "api/task/child.h"
 #include "api/task/systemctl.h"
 #include "base/clock.h"
@@ -16,6 +17,7 @@
 #define JOURNAL "`sudo journalctl -eu pintle`"
 /* A start has failed once the service has been without a process for this long in total. */
 #define ABSENCE_MS_MAX 10000u
+#define REFUSAL_MS_MAX 5000u /* the same for a member that refuses clients */
 #define PROMOTION_WAIT_MS 20000u
 
 static void systemctl(struct host *h, const char *const *words)
@@ -122,14 +124,20 @@ void host_resume(struct host *h)
 
 /* --- starting --- */
 
-/* Returns the member's status once it serves as the member of the record, and else NULL. */
-static const Etcdserverpb__StatusResponse *ask_if_ready(struct host *h, const char *url)
+/* Returns the member's status once it serves as the member of the record, and else NULL.
+ * *refusal says why the member refuses clients, or is NULL. */
+static const Etcdserverpb__StatusResponse *ask_if_ready(struct host *h, const char *url,
+                                                        const char **refusal)
 {
     const Etcdserverpb__StatusResponse *status = ask_each(h, STRINGS(url))->status;
+    *refusal = NULL;
+    for (size_t i = 0; status != NULL && i < status->n_errors; i++) {
+        *refusal = str_starts(status->errors[i], ADMISSION_TEXT) ? status->errors[i] : *refusal;
+    }
     host_check(h, host_record_load(h->arena, h->state_dir, &h->record, &h->ec));
     bool is_ready = status != NULL && status->leader != 0 && h->record.phase == PHASE_MEMBER &&
                     status->header->member_id == h->record.member_id;
-    return is_ready ? status : NULL;
+    return is_ready && *refusal == NULL ? status : NULL;
 }
 
 static const Etcdserverpb__StatusResponse *await_service(struct host *h, const char *url)
@@ -137,9 +145,15 @@ static const Etcdserverpb__StatusResponse *await_service(struct host *h, const c
     uint64_t now_ms = clock_now_ms(clock_real());
     uint64_t end_ms = now_ms + (uint64_t)MAX(flag_number(&h->flags, OPT_TIMEOUT), 0) / 1000000u;
     uint64_t absent_ms = 0;
+    uint64_t refusal_ms = 0;
+    const char *refusal = NULL;
     const Etcdserverpb__StatusResponse *status = NULL;
-    while ((status = ask_if_ready(h, url)) == NULL) {
+    while ((status = ask_if_ready(h, url, &refusal)) == NULL) {
         (void)poll(NULL, 0, ASK_PAUSE_MS);
+        refusal_ms = refusal != NULL ? refusal_ms + ASK_PAUSE_MS : 0;
+        if (refusal_ms >= REFUSAL_MS_MAX) {
+            host_fail(h, "%s", refusal);
+        }
         absent_ms += service_has_process(h) ? 0 : ASK_PAUSE_MS;
         if (absent_ms >= ABSENCE_MS_MAX) {
             host_fail(h, "the member does not stay up. " JOURNAL " says why.");

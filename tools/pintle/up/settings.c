@@ -1,7 +1,6 @@
 /* settings.c - the member's settings, as the server's own variables; see host.h. */
 #include <ctype.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -23,35 +22,6 @@
 
 /* --- lists --- */
 
-static bool is_for(const char *setting, const char *name)
-{
-    return str_starts(setting, name) && setting[strlen(name)] == '=';
-}
-
-/* NULL: the list has no such setting. */
-static const char *value_in(const char *const *list, const char *name)
-{
-    const char *value = NULL;
-    STRINGS_EACH (setting, list) {
-        value = is_for(*setting, name) ? *setting + strlen(name) + 1 : value;
-    }
-    return value;
-}
-
-static const char *const *with(struct arena *a, const char *const *list, const char *name,
-                               const char *value)
-{
-    const char *added = str_printf(a, "%s=%s", name, value);
-    const char **copy = string_list_concat(a, list, NULL);
-    for (const char **setting = copy; *setting != NULL; setting++) {
-        if (is_for(*setting, name)) {
-            *setting = added;
-            return copy;
-        }
-    }
-    return string_list_with(a, list, added);
-}
-
 /* Changes one of h->settings. The settings file is read by systemd, by shells and by
  * settings_read_file. A value is refused if it has characters that those could read differently. */
 static void set(struct host *h, const char *name, const char *value)
@@ -62,12 +32,13 @@ static void set(struct host *h, const char *name, const char *value)
                       name);
         }
     }
-    h->settings = with(h->arena, h->settings, name, value);
+    h->settings = setting_with(h->arena, h->settings, name, value);
 }
 
 const char *host_setting(const struct host *h, const struct flag_key *key)
 {
-    return str_or(value_in(h->overrides, key->name), str_or(value_in(h->settings, key->name), ""));
+    return str_or(setting_in(h->overrides, key->name),
+                  str_or(setting_in(h->settings, key->name), ""));
 }
 
 const char *host_url(struct host *h, const struct flag_key *key)
@@ -90,7 +61,7 @@ const char *const *host_read_settings(struct host *h, const char *path, bool *ha
     const char *const *list = NULL;
     for (const struct setting *s = file.items; s < file.items + file.n; s++) {
         if (strchr(s->name, '_') == NULL) { /* skips variables such as https_proxy */
-            list = with(h->arena, list, s->name, s->value);
+            list = setting_with(h->arena, list, s->name, s->value);
         }
     }
     return list;
@@ -138,31 +109,19 @@ const char *const *host_variables(struct host *h)
 {
     const char *const *variables = NULL;
     STRINGS_EACH (setting, string_list_concat(h->arena, h->settings, h->overrides)) {
-        variables =
-            with(h->arena, variables, variable_of(h->arena, *setting), strchr(*setting, '=') + 1);
+        variables = setting_with(h->arena, variables, variable_of(h->arena, *setting),
+                                 strchr(*setting, '=') + 1);
     }
     return variables;
-}
-
-/* The form in which a flag's or an override's value is saved. `value` may be NULL. */
-static const char *saved_form(const struct flag *f, const char *value)
-{
-    if (value == NULL || !str_eq(f->name, OPT_AUTO_COMPACTION_RETENTION->name)) {
-        return value;
-    }
-    if (str_eq(value, RETENTION_AUTO)) {
-        return SAVED_RETENTION_DEFAULT;
-    }
-    return str_eq(value, SAVED_RETENTION_DEFAULT) ? SAVED_RETENTION_CHOSEN : value;
 }
 
 const char *const *host_shared_settings(struct host *h)
 {
     const char *const *shared = NULL;
     for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
-        const char *value =
-            str_or(saved_form(f, value_in(h->overrides, f->name)), value_in(h->settings, f->name));
-        shared = value != NULL ? with(h->arena, shared, f->name, value) : shared;
+        const char *value = str_or(shared_saved_form(f, setting_in(h->overrides, f->name)),
+                                   setting_in(h->settings, f->name));
+        shared = value != NULL ? setting_with(h->arena, shared, f->name, value) : shared;
     }
     return shared;
 }
@@ -206,7 +165,7 @@ static void check_address(struct host *h, const struct flag_key *key, const char
     struct ip ip;
     if (ip_parse(slice_str(address), &ip)
             ? ip_is_unspecified(&ip) || ip.leading_zeros
-            : !is_name(address + (key == OPT_TLS_SAN && str_starts(address, "*.") ? 2 : 0), 253)) {
+            : !is_name(address + (key != OPT_ADDRESS && str_starts(address, "*.") ? 2 : 0), 253)) {
         host_fail(h, "--%s takes a host's IP address or DNS name, without a port, and not %s",
                   key->name, str_quote(h->arena, address));
     }
@@ -217,7 +176,7 @@ static void choose_url(struct host *h, const struct flag_key *port_flag,
                        const char *const addresses[2])
 {
     int64_t port = flag_number(&h->flags, port_flag);
-    if (!flag(&h->flags, port_flag)->changed && value_in(h->saved, advertised->name) != NULL) {
+    if (!flag(&h->flags, port_flag)->changed && setting_in(h->saved, advertised->name) != NULL) {
         (void)str_to_int(port_in(h, advertised), &port); /* a damaged URL gets the default */
     }
     if (port < 1 || port > UINT16_MAX) {
@@ -280,22 +239,21 @@ static void set_fixed(struct host *h)
     }
 }
 
-/* Sets the settings that all members share. Only the flags of up_shared_flags are taken from an
- * invitation, so an invitation cannot make this host write to a path of its choice. */
+/* Sets the settings that all members share. Only the flags of up_shared_flags are taken from a
+ * note or an invitation, so neither can make this host write to a path of its choice. */
 static void choose_shared(struct host *h, const char *const *invited)
 {
     for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
         const struct flag_value *given = flag_by_name(&h->flags, f->name);
-        const char *value = str_or(value_in(invited, f->name),
-                                   str_or(value_in(h->saved, f->name), saved_form(f, f->preset)));
-        if (given->changed && f->kind == FLAG_STRING) {
-            value = saved_form(f, given->text);
-        } else if (given->changed && f->kind == FLAG_BOOL) {
-            value = given->yes ? "true" : "false";
-        } else if (given->changed) {
-            value = str_printf(h->arena, "%" PRId64, given->number);
-        }
-        if (value != NULL) {
+        const char *value =
+            str_or(setting_in(invited, f->name),
+                   str_or(setting_in(h->saved, f->name), shared_saved_form(f, f->preset)));
+        /* A note also lists the flags that are off. Saving those would restart the member. */
+        bool is_left_out = f->preset == NULL && setting_in(h->saved, f->name) == NULL &&
+                           str_in(str_or(value, ""), STRINGS("", "false"));
+        if (given->changed) {
+            set(h, f->name, shared_saved_form(f, shared_flag_text(h->arena, f, given)));
+        } else if (!is_left_out) {
             set(h, f->name, value);
         }
     }
@@ -304,7 +262,7 @@ static void choose_shared(struct host *h, const char *const *invited)
     if (flag(&h->flags, OPT_SNAPSHOT_SCHEDULE)->changed &&
         !flag(&h->flags, OPT_SNAPSHOT_ARCHIVE_LOG)->changed &&
         (flag_text(&h->flags, OPT_SNAPSHOT_SCHEDULE)[0] == '\0' ||
-         str_or(value_in(h->saved, OPT_SNAPSHOT_SCHEDULE->name), "6h")[0] == '\0')) {
+         str_or(setting_in(h->inherited, OPT_SNAPSHOT_SCHEDULE->name), "6h")[0] == '\0')) {
         set(h, OPT_SNAPSHOT_ARCHIVE_LOG->name,
             flag_text(&h->flags, OPT_SNAPSHOT_SCHEDULE)[0] != '\0' ? "true" : "false");
     }
@@ -313,38 +271,40 @@ static void choose_shared(struct host *h, const char *const *invited)
 void host_choose_settings(struct host *h, const char *const *invited, const char *address)
 {
     h->settings = h->saved;
-    const char *name = str_or(value_in(h->saved, OPT_NAME->name), host_find_name(h));
+    const char *name = str_or(setting_in(h->saved, OPT_NAME->name), host_find_name(h));
     host_set_name(h, flag(&h->flags, OPT_NAME)->changed ? flag_text(&h->flags, OPT_NAME) : name);
     choose_urls(h, address);
-    STRINGS_EACH (san, flag(&h->flags, OPT_TLS_SAN)->list) {
-        check_address(h, OPT_TLS_SAN, *san);
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_TLS_SAN, OPT_SHARED_TLS_SAN)) {
+        STRINGS_EACH (san, flag(&h->flags, *key)->list) {
+            check_address(h, *key, *san);
+        }
     }
     set_fixed(h);
     const char *backups = flag_text(&h->flags, OPT_SNAPSHOT_DIR);
     if (backups[0] != '\0') {
         set(h, OPT_SNAPSHOT_DIR->name, host_full_path(h, backups));
-    } else if (value_in(h->saved, OPT_SNAPSHOT_DIR->name) == NULL) {
+    } else if (setting_in(h->saved, OPT_SNAPSHOT_DIR->name) == NULL) {
         set(h, OPT_SNAPSHOT_DIR->name,
             h->is_system ? SYSTEM_BACKUPS : str_printf(h->arena, "%s-backups", h->data_dir));
-    }
-    choose_shared(h, invited);
-    /* The choice of plain backups ends with its use. Otherwise it would permit plain uploads long
-     * after, when the recipients are dropped by mistake, or another bucket is named. */
-    const char *url = OPT_SNAPSHOT_URL->name;
-    bool is_other_bucket =
-        !flag(&h->flags, OPT_SNAPSHOT_UNENCRYPTED)->changed &&
-        !str_eq(str_or(value_in(h->settings, url), ""),
-                str_or(value_in(invited, url), str_or(value_in(h->saved, url), "")));
-    if (value_in(h->settings, OPT_SNAPSHOT_UNENCRYPTED->name) != NULL &&
-        (is_other_bucket || host_setting(h, OPT_SNAPSHOT_RECIPIENTS)[0] != '\0' ||
-         host_setting(h, OPT_SNAPSHOT_URL)[0] == '\0')) {
-        set(h, OPT_SNAPSHOT_UNENCRYPTED->name, "false");
     }
     h->inherited =
         h->saved == NULL && invited == NULL
             ? NULL
             : string_list_concat(h->arena, string_list_concat(h->arena, h->saved, invited),
                                  h->overrides);
+    choose_shared(h, invited);
+    /* The choice of plain backups ends with its use. Otherwise it would permit plain uploads long
+     * after, when the recipients are dropped by mistake, or another bucket is named. */
+    const char *url = OPT_SNAPSHOT_URL->name;
+    bool is_other_bucket =
+        !flag(&h->flags, OPT_SNAPSHOT_UNENCRYPTED)->changed &&
+        !str_eq(str_or(setting_in(h->settings, url), ""),
+                str_or(setting_in(invited, url), str_or(setting_in(h->saved, url), "")));
+    if (setting_in(h->settings, OPT_SNAPSHOT_UNENCRYPTED->name) != NULL &&
+        (is_other_bucket || host_setting(h, OPT_SNAPSHOT_RECIPIENTS)[0] != '\0' ||
+         host_setting(h, OPT_SNAPSHOT_URL)[0] == '\0')) {
+        set(h, OPT_SNAPSHOT_UNENCRYPTED->name, "false");
+    }
 }
 
 /* --- checking --- */
@@ -352,8 +312,8 @@ void host_choose_settings(struct host *h, const char *const *invited, const char
 static void check_listener(struct host *h, const struct flag_key *key)
 {
     const char *url = host_setting(h, key);
-    bool is_new = !str_eq(url, str_or(value_in(h->saved, key->name), "")) &&
-                  value_in(h->overrides, key->name) == NULL;
+    bool is_new = !str_eq(url, str_or(setting_in(h->saved, key->name), "")) &&
+                  setting_in(h->overrides, key->name) == NULL;
     int error = is_new ? own_address_bind_error(host_in(h, key), port_in(h, key)) : 0;
     /* EADDRINUSE is an error only on a host that is no member yet. Otherwise the member itself may
      * hold the port, under its old settings. */
@@ -373,14 +333,14 @@ static void check_listener(struct host *h, const struct flag_key *key)
  * it, and otherwise "". */
 static const char *unprotected_bucket(const char *const *settings)
 {
-    const char *choice = str_or(value_in(settings, OPT_SNAPSHOT_UNENCRYPTED->name), "");
-    const char *recipients = str_or(value_in(settings, OPT_SNAPSHOT_RECIPIENTS->name), "");
+    const char *choice = str_or(setting_in(settings, OPT_SNAPSHOT_UNENCRYPTED->name), "");
+    const char *recipients = str_or(setting_in(settings, OPT_SNAPSHOT_RECIPIENTS->name), "");
     bool is_chosen = false;
     struct err_ctx why;
     if (recipients[0] != '\0' || (text_bool(choice, &is_chosen, &why) == OK && is_chosen)) {
         return "";
     }
-    return str_or(value_in(settings, OPT_SNAPSHOT_URL->name), "");
+    return str_or(setting_in(settings, OPT_SNAPSHOT_URL->name), "");
 }
 
 /* Refuses a bucket that this command would leave unprotected. One that was so before passes, since
@@ -423,10 +383,19 @@ static const char *find_obstacle(struct host *h)
     return obstacle;
 }
 
+void host_check_values(struct host *h)
+{
+    const char *obstacle = find_obstacle(h);
+    if (obstacle != NULL) {
+        host_fail(h, "the member would refuse its settings: %s", obstacle);
+    }
+    check_bucket(h);
+}
+
 void host_check_settings(struct host *h)
 {
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_CONFIG_FILE, OPT_STATE_DIR, OPT_FORCE_NEW_CLUSTER)) {
-        if (value_in(h->overrides, (*key)->name) != NULL) {
+        if (setting_in(h->overrides, (*key)->name) != NULL) {
             host_fail(h, "%s sets %s, which does not go with `pintle up`; remove that line",
                       h->overrides_file, variable_of(h->arena, (*key)->name));
         }
@@ -440,14 +409,10 @@ void host_check_settings(struct host *h)
                       variable, h->overrides_file);
         }
     }
-    const char *obstacle = find_obstacle(h);
-    if (obstacle != NULL) {
-        host_fail(h, "the member would refuse its settings: %s", obstacle);
-    }
+    host_check_values(h);
     if (str_eq(host_url(h, OPT_LISTEN_CLIENT_URLS), host_url(h, OPT_LISTEN_PEER_URLS))) {
         host_fail(h, "clients and peers need different ports; see --client-port and --peer-port");
     }
-    check_bucket(h);
     host_check_backups(h);
     check_listener(h, OPT_LISTEN_CLIENT_URLS);
     check_listener(h, OPT_LISTEN_PEER_URLS);
@@ -457,6 +422,7 @@ bool host_has_changes(struct host *h)
 {
     struct host_record next = h->record;
     next.cas = h->cas;
+    next.shared = h->shared;
     if (flag(&h->flags, OPT_TLS_SAN)->changed) {
         next.tls_sans = flag(&h->flags, OPT_TLS_SAN)->list;
     }
@@ -468,7 +434,7 @@ bool host_has_changes(struct host *h)
 static void print_choice(struct host *h, const char *name, const char *value)
 {
     const char *note =
-        value_in(h->overrides, name) == NULL
+        setting_in(h->overrides, name) == NULL
             ? ""
             : str_printf(h->arena, "   (from %s, which overrides the flag)", h->overrides_file);
     if (str_eq(name, OPT_SNAPSHOT_URL->name)) { /* the rest may hold credentials */
@@ -500,5 +466,8 @@ void host_print_choices(struct host *h)
         if (value[0] != '\0' || str_eq(name, OPT_SNAPSHOT_SCHEDULE->name)) {
             print_choice(h, name, value);
         }
+    }
+    STRINGS_EACH (name, shared_names_of(h->arena, shared_newest(h->record.shared))) {
+        print_choice(h, SHARED_NAMES, *name);
     }
 }

@@ -2,7 +2,6 @@
 #include "base/url.h"
 #include "recovery/backup/archive.h"
 #include "tools/pintle/own_address.h"
-#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
 #include "tools/pintle/up/draft.h"
@@ -83,93 +82,6 @@ static void found(struct host *h, const struct local_data *data)
                   "Three members survive the loss of one, and five the loss of two.\n");
 }
 
-/* --- the CAs --- */
-
-static void note_cas(struct host *h)
-{
-    const struct target cluster = ask_own_cluster(h);
-    host_check(h, ask_set_note(h, &cluster, NOTE_CA, keys_fingerprint(h->arena, &h->cas), true));
-}
-
-static void take_cas(struct host *h)
-{
-    const struct host_record invitation =
-        host_read_invitation(h, flag_text(&h->flags, OPT_CAS_FROM));
-    enum keys_relation relation = keys_compare(h->arena, &h->cas, &invitation.cas);
-    if (relation == KEYS_NEWER) {
-        host_use_cas(h, invitation.cas);
-    } else if (relation != KEYS_SAME || !keys_are_being_replaced(&h->cas)) {
-        host_fail(h, "the invitation has no new CAs for this cluster. Make it on the host where "
-                     "`pintle up --new-cas` has run.");
-    }
-}
-
-/* The last step of replacing the CAs on this host. It fails while another member still refuses the
- * new CAs. A member that does not answer is no obstacle, because it can take the new CAs when it
- * returns. */
-static void drop_old_cas(struct host *h)
-{
-    struct authorities cas = h->cas;
-    const struct target cluster = ask_own_cluster(h);
-    const char *own = keys_fingerprint(h->arena, &cas);
-    bool is_newest = cas.former != NULL;
-    STRINGS_EACH (
-        noted, keys_are_being_replaced(&cas) ? NULL : notes_of(h->arena, cluster.roles, NOTE_CA)) {
-        is_newest &= str_eq(*noted, own) || str_in(*noted, cas.former);
-    }
-    if (!is_newest) {
-        host_fail(h, "this host has no new CAs. Begin with `pintle up --new-cas` on one host, and "
-                     "run `pintle up --cas-from` on the others.");
-    }
-    keys_drop_old(&cas);
-    host_use_cas(h, cas);
-    for (const struct answer *m = ask_each(h, ask_urls_of(h, cluster.members)); m->url != NULL;
-         m++) {
-        if (m->is_refused) {
-            host_fail(h,
-                      "%s does not have the new CAs yet. Run there: ssh MEMBER sudo pintle invite "
-                      "| sudo pintle up --cas-from -",
-                      m->url);
-        }
-    }
-    /* Leave only the new CA in the cluster's notes. Later backups then name only that one, so a
-     * restore refuses them together with an invitation that has the old CAs. */
-    host_check(h, ask_set_note(h, &cluster, NOTE_CA, own, true));
-    STRINGS_EACH (other, notes_of(h->arena, cluster.roles, NOTE_CA)) {
-        host_check(h, ask_set_note(h, &cluster, NOTE_CA, *other, str_eq(*other, own)));
-    }
-}
-
-/* Carries out --new-cas, --cas-from or --drop-old-cas. Returns the text that tells the operator
- * what to do next. */
-static const char *change_cas(struct host *h)
-{
-    if (flag_yes(&h->flags, OPT_NEW_CAS)) {
-        if (keys_are_being_replaced(&h->cas)) {
-            printf("This host has new CAs already, and keeps them. If those may have leaked too, "
-                   "finish this replacement, and then begin another.\n");
-        } else {
-            host_use_cas(h, keys_replace(h->arena, &h->cas));
-        }
-        note_cas(h);
-    } else if (flag(&h->flags, OPT_CAS_FROM)->changed) {
-        take_cas(h);
-    } else if (flag_yes(&h->flags, OPT_DROP_OLD_CAS)) {
-        drop_old_cas(h);
-        return "This host trusts only the new CAs. The old ones are dead once every host has run "
-               "this.\n"
-               "Then save a new invitation, because an old one cannot restore new backups.\n";
-    }
-    return !keys_are_being_replaced(&h->cas)
-               ? ""
-               : "This host has new CAs, and still trusts the old ones. What remains:\n"
-                 "  1. On each host that still lacks the new CAs, if any, in turn:\n"
-                 "     ssh THIS-HOST sudo pintle invite | sudo pintle up --cas-from -\n"
-                 "  2. Invite each application again.\n"
-                 "  3. On each host in turn: sudo pintle up --drop-old-cas\n"
-                 "  4. Save a new invitation.\n";
-}
-
 /* --- a member --- */
 
 void host_announce_address(struct host *h, const struct target *cluster, uint64_t member_id)
@@ -209,7 +121,7 @@ void host_announce_address(struct host *h, const struct target *cluster, uint64_
                     "cannot change this member's address"));
 }
 
-static void start(struct host *h)
+static void start(struct host *h, const char *voter_url)
 {
     const struct known_member *self = host_record_find(h->record.members, h->record.member_id);
     if (self != NULL && self->name[0] != '\0' && flag(&h->flags, OPT_NAME)->changed &&
@@ -223,11 +135,17 @@ static void start(struct host *h)
          * changed. */
         host_stop(h);
     }
-    const char *next_steps = change_cas(h);
+    const char *next_steps = host_change_cas(h);
     if (self != NULL && !str_eq(self->peer_url, host_url(h, OPT_INITIAL_ADVERTISE_PEER_URLS)) &&
         host_has_changes(h)) {
         const struct target cluster = ask_own_cluster(h);
         host_announce_address(h, &cluster, h->record.member_id);
+    }
+    if (voter_url != NULL) {
+        /* The next host's command then finds the note at once. After a failure, this member adds it
+         * from its record. */
+        (void)!ask_set_note(h, &(struct target){.url = voter_url}, NOTE_SETTINGS, h->shared[0],
+                            true);
     }
     if (host_has_changes(h)) {
         host_stop(h);
@@ -245,12 +163,18 @@ static bool check_flags(struct host *h)
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_NEW_CAS, OPT_CAS_FROM, OPT_DROP_OLD_CAS)) {
         n_ca_flags += flag(&h->flags, *key)->changed;
     }
-    if (n_ca_flags + joins > 1) {
-        host_fail(h, "give only one of --join, --new-cas, --cas-from and --drop-old-cas");
+    if (n_ca_flags + joins + flag(&h->flags, OPT_ERASED)->changed > 1) {
+        host_fail(h, "give only one of --join, --new-cas, --cas-from, --drop-old-cas and --erased");
     }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD)) {
         if (!joins && flag(&h->flags, *key)->changed) {
             host_fail(h, "--%s needs --join", (*key)->name);
+        }
+    }
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_SHARE_SETTINGS, OPT_SHARED_TLS_SAN)) {
+        if (joins && flag(&h->flags, *key)->changed) {
+            host_fail(h, "a join changes no setting of the cluster. Give --%s afterwards.",
+                      (*key)->name);
         }
     }
     return n_ca_flags > 0;
@@ -261,6 +185,10 @@ void up_run(struct host *h)
     bool changes_cas = check_flags(h);
     if (flag(&h->flags, OPT_JOIN)->changed) {
         up_join_run(h);
+        return;
+    }
+    if (flag(&h->flags, OPT_ERASED)->changed) {
+        host_confirm_erased(h);
         return;
     }
     host_lock(h);
@@ -278,11 +206,12 @@ void up_run(struct host *h)
     if (verdict == UP_FOUND && changes_cas) {
         host_fail(h, "this host is no member, so it has no CAs to replace");
     }
-    host_check_settings(h);
     host_choose_cas(h, NULL);
+    const char *voter_url = host_choose_shared(h, verdict == UP_FOUND);
+    host_check_settings(h);
     if (verdict == UP_FOUND) {
         found(h, &facts.data);
     } else {
-        start(h);
+        start(h, voter_url);
     }
 }

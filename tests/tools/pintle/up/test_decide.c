@@ -1,4 +1,4 @@
-/* test_decide.c - the tables of docs/decisions/0148-up.md. */
+/* test_decide.c - the tables of tools/pintle/up/README.md. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -194,6 +194,82 @@ static void a_join_in_each_state(void **state)
     }
 }
 
+#define LOG(...)                                                                                   \
+    .end = {9, 99}, .writes = (const struct log_position[]){{1, 5}, __VA_ARGS__}, .n_writes = 2
+#define RECOVERED .history = ANCESTOR, .term = 3, .index = 20
+#define RESTORED RECOVERED, .time_ms = 1000
+
+static void a_join_gives_up_only_the_writes_of_a_note(void **state)
+{
+    (void)state;
+    const struct {
+        const char *claim;
+        struct given_up note;
+        struct local_log log;
+        enum join_verdict verdict;
+    } rows[] = {
+        {"later entries that are no writes do not count", {RECOVERED}, {LOG({3, 20})}, JOIN_ADD},
+        {"one later write does", {RECOVERED}, {LOG({3, 21})}, JOIN_LATER_WRITES},
+        {"so does one of a later term", {RECOVERED}, {LOG({4, 10})}, JOIN_LATER_WRITES},
+        {"an overruled leader's do not", {RECOVERED}, {LOG({2, 50})}, JOIN_ADD},
+        {"a fork proves nothing", {RECOVERED}, {LOG({2, 9}), .is_forked = true}, JOIN_LATER_WRITES},
+        {"nor does an unread log", {RECOVERED}, {.written_ms = 1}, JOIN_LATER_WRITES},
+        {"writes may have left the log",
+         {RECOVERED},
+         {.start = {3, 21}, .end = {3, 30}},
+         JOIN_LATER_WRITES},
+        {"a restore gives up earlier writes",
+         {RESTORED},
+         {LOG({4, 50}), .written_ms = 999},
+         JOIN_ADD},
+        {"but no later ones", {RESTORED}, {LOG({4, 50}), .written_ms = 1000}, JOIN_LATER_WRITES},
+        {"and none without a time", {RESTORED}, {LOG({4, 50})}, JOIN_LATER_WRITES},
+        {"a position needs no clock", {RESTORED}, {LOG({3, 20}), .written_ms = 5000}, JOIN_ADD},
+        {"a bare name gives up nothing",
+         {.history = ANCESTOR},
+         {.end = {1, 1}},
+         JOIN_OTHER_HISTORY},
+        {"a restore of 0.7 gives up all", {.history = STRANGER}, {LOG({4, 50})}, JOIN_ADD},
+    };
+    const struct known_member self = {.id = 1};
+    const struct target home = {.cluster_id = 0xc0, .history = ANCESTOR, .members = &self};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct target target = {.cluster_id = CLUSTER,
+                                      .history = HISTORY,
+                                      .restored_from = STRINGS(ANCESTOR),
+                                      .given_up = &rows[i].note};
+        struct join_facts facts = {
+            .target = &target, RESTORED_FROM, .log = rows[i].log, .home = &home, .discard = ""};
+        if (join_decide(&facts).verdict != rows[i].verdict) {
+            fail_msg("%s: the verdict is %d", rows[i].claim, join_decide(&facts).verdict);
+        }
+        /* A cluster that was given up may be left, even while it serves. */
+        facts.discard = ANCESTOR;
+        assert_int_equal(join_decide(&facts).verdict, JOIN_ADD);
+    }
+}
+
+static void a_host_does_not_leave_a_serving_cluster(void **state)
+{
+    (void)state;
+    const struct known_member self = {.id = 1};
+    const struct target serving = {.cluster_id = 0xcf, .history = STRANGER, .members = &self};
+    const struct target without = {.cluster_id = 0xcf, .history = STRANGER};
+    const struct join_row rows[] = {
+        {"it is refused", {OTHER, .home = &serving}, .verdict = JOIN_HOME_SERVES},
+        {"even with --discard",
+         {OTHER, .home = &serving, .discard = STRANGER},
+         .verdict = JOIN_HOME_SERVES},
+        {"a removed host may go",
+         {OTHER, .home = &without, .discard = STRANGER},
+         .verdict = JOIN_ADD,
+         .sets_aside = true},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        check_join(&rows[i]);
+    }
+}
+
 #define HEALTHY .is_reached = true, .answers = true
 
 static void a_replacement_waits_for_its_member_and_for_repairs(void **state)
@@ -278,6 +354,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(up_in_each_state),
         cmocka_unit_test(a_join_in_each_state),
+        cmocka_unit_test(a_join_gives_up_only_the_writes_of_a_note),
+        cmocka_unit_test(a_host_does_not_leave_a_serving_cluster),
         cmocka_unit_test(a_replacement_waits_for_its_member_and_for_repairs),
         cmocka_unit_test(a_restore_needs_each_old_member_silent_and_named),
         cmocka_unit_test(a_restore_begins_above_all_that_the_host_may_have_seen),

@@ -1,0 +1,18 @@
+/* erase.h - what a host does with its private keys once its member is removed.
+ *
+ * Callers     keeper.c, and tools/pintle/up.
+ * Thread      main.
+ * Source      tools/pintle/up/README.md
+ */
+#ifndef TOOLS_PINTLE_STATE_ERASE_H
+#define TOOLS_PINTLE_STATE_ERASE_H
+
+#include "tools/pintle/state/record.h"
+
+/* If `record` is in the phase `removed` and still has keys, erases the private keys in the state
+ * directory and in `record`, and then tells the cluster. That the cluster does not answer is no
+ * error, because it then goes on reporting this host. */
+MUST_CHECK enum err erase_keys_if_removed(struct arena *a, const char *state_dir,
+                                          struct host_record *record, struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,182 @@
+/* restore_access.c - the users and CAs of a restored cluster; see restore.h. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/string_list.h"
+#include "tools/pintle/state/keys.h"
+#include "tools/pintle/state/notes.h"
+#include "tools/pintle/up/restore.h"
+
+#define USERS_SHOWN_MAX 50u
+#define CHANGES_SHOWN_MAX 200u
+/* The auth revision of a restored store exceeds the highest known one by this much. A JWT with a
+ * higher revision than the store's would be accepted even after a change of its password. */
+#define AUTH_REVISION_MARGIN 1000000u
+
+struct edited {
+    struct host *h;
+    struct draft *draft;
+};
+
+static void apply(void *arg, Etcdserverpb__InternalRaftRequest request)
+{
+    const struct edited *e = arg;
+    draft_apply(e->h, e->draft, request);
+}
+
+static struct access read_draft(struct host *h, const struct restore *r)
+{
+    return access_of(h->arena, engine_auth(r->draft.engine),
+                     strtoull(str_or(r->draft.history, ""), NULL, 16), 0);
+}
+
+/* Makes the draft's facts that begin with `prefix` those of e->wanted. The draft is read twice,
+ * because a withdrawal can take other facts with it. */
+static void become(struct host *h, struct restore *r, const struct access_editor *e,
+                   const char *prefix)
+{
+    struct access draft = read_draft(h, r);
+    STRINGS_EACH (fact, access_beyond(h->arena, &draft, e->wanted)) {
+        access_withdraw(e, str_starts(*fact, prefix) ? *fact : "");
+    }
+    draft = read_draft(h, r);
+    const char *const *lacking = access_beyond(h->arena, e->wanted, &draft);
+    for (size_t i = string_list_count(lacking); i-- > 0;) {
+        access_grant(e, str_starts(lacking[i], prefix) ? lacking[i] : "");
+    }
+}
+
+/* Deletes the invited users that the record or the invitation knows to be revoked. A role without
+ * its user marks a revocation (notes.h), so members that join later learn of it too. */
+static void revoke_invited(struct host *h, struct restore *r, const struct access_editor *e)
+{
+    STRINGS_EACH (user, host_record_append(h->arena, h->record.revoked, r->invitation.revoked)) {
+        const char *fact = str_printf(h->arena, "user %s", *user);
+        if (notes_is_invited(*user) &&
+            (access_has(&r->backup_access, fact) ||
+             auth_password_mark(engine_auth(r->draft.engine), *user) != 0)) {
+            access_withdraw(e, fact);
+            access_grant(e, str_printf(h->arena, "role %s", *user));
+        }
+    }
+}
+
+void restore_keep_access(struct host *h, struct restore *r)
+{
+    struct arena *a = h->arena;
+    const struct access backup = read_draft(h, r);
+    const char *const *noted = access_notes(a, &backup, NOTE_CA);
+    restore_check_cas(h, r, noted);
+    r->backup_access = r->other_access = backup;
+    if (r->is_copy) {
+        return;
+    }
+    const struct access memory = access_load(a, h->state_dir, &h->cas);
+    const struct access newest = restore_find_newest(h, r, &backup, &memory);
+    struct access_editor e = {a, &newest, apply, &(struct edited){h, &r->draft}};
+    bool keeps_own = noted[0] == NULL || flag_yes(&h->flags, OPT_BACKUP_ACCESS);
+    draft_open_access(h, &r->draft, newest.revision + AUTH_REVISION_MARGIN);
+    if (newest.order > 0) {
+        become(h, r, &e, keeps_own ? FACT_OF_NOTE : "");
+    }
+    uint64_t settled = newest.order;
+    if (keeps_own) {
+        /* This overrules what any host has seen until now, also one that knows more than this. */
+        int64_t now_us = (int64_t)(clock_wall_ns(clock_real()) / 1000u);
+        settled = (uint64_t)restore_revision((int64_t)newest.order, now_us);
+        r->other_access = noted[0] != NULL ? newest : backup;
+    } else {
+        /* The newest state may be of a restore on a host that knew less than this one. */
+        e.wanted = &memory;
+        STRINGS_EACH (fact, access_revived(a, &memory, &newest)) {
+            access_withdraw(&e, *fact);
+        }
+        revoke_invited(h, r, &e);
+        r->other_access = read_draft(h, r);
+    }
+    access_withdraw(&e, str_printf(a, "role " NOTE_ACCESS "%" PRIu64, newest.settled));
+    access_grant(&e, str_printf(a, "role " NOTE_ACCESS "%" PRIu64, settled));
+}
+
+/* Prints what `access` has beyond `other`. A password is shown only if its user is in both. */
+static void print_beyond(struct host *h, const char *title, const struct access *access,
+                         const struct access *other)
+{
+    const char *const *facts = access_beyond(h->arena, access, other);
+    size_t n = 0;
+    for (size_t i = string_list_count(facts); i-- > 0;) {
+        const char **words = str_split(h->arena, facts[i], ' ');
+        if (str_starts(facts[i], FACT_OF_NOTE) || str_eq(facts[i], FACT_OPEN) ||
+            (str_eq(words[0], "password") &&
+             !access_has(other, str_printf(h->arena, "user %s", words[1])))) {
+            continue;
+        }
+        if (n++ < CHANGES_SHOWN_MAX) {
+            printf("%s    %s\n", n == 1 ? title : "", access_fact_text(h->arena, facts[i]));
+        }
+    }
+    if (n > CHANGES_SHOWN_MAX) {
+        printf("    and %zu more\n", n - CHANGES_SHOWN_MAX);
+    }
+}
+
+void restore_print_users(struct host *h, const struct restore *r)
+{
+    size_t n = 0;
+    printf("  Authentication will be on. The users are: root");
+    STRINGS_EACH (user, auth_names(engine_auth(r->draft.engine), h->arena).users) {
+        if (!str_eq(*user, "root") && ++n <= USERS_SHOWN_MAX) {
+            printf(", %s", host_record_member(h->arena, 0, *user, NULL, NULL)->name);
+        }
+    }
+    if (n > USERS_SHOWN_MAX) {
+        printf(", and %zu more, which `pintlectl user list` will show", n - USERS_SHOWN_MAX);
+    }
+    printf(".\n");
+    bool goes_back = flag_yes(&h->flags, OPT_BACKUP_ACCESS);
+    print_beyond(h,
+                 goes_back ? "  Withdrawn since the backup, and given back by --backup-access:\n"
+                           : "  Withdrawn since the backup, and staying so:\n",
+                 &r->backup_access, &r->other_access);
+    print_beyond(h,
+                 goes_back ? "  Gained since the backup, and dropped by --backup-access:\n"
+                           : "  Gained since the backup, and kept. If an intruder may have added "
+                             "any of it, use --backup-access:\n",
+                 &r->other_access, &r->backup_access);
+}
+
+/* Fails unless h->cas are the CAs that the backup names in its notes (`noted`), or their
+ * successors. Unrelated CAs would lock the cluster's applications out, and older ones would bring
+ * back keys that were replaced.
+ *
+ * There are two exceptions. A blank host without an invitation creates new CAs. And a snapshot of a
+ * cluster that `up` did not make names no CAs, so the host may keep its own. */
+void restore_check_cas(struct host *h, const struct restore *r, const char *const *noted)
+{
+    bool are_the_backups = r->has_new_cas || (noted[0] == NULL && !r->has_invitation);
+    STRINGS_EACH (print,
+                  string_list_with(h->arena, h->cas.former, keys_fingerprint(h->arena, &h->cas))) {
+        are_the_backups |= str_in(*print, noted);
+    }
+    if (!are_the_backups) {
+        host_fail(h,
+                  "the CAs of %s are not those of the backup. They are of another cluster, or were "
+                  "replaced. Give --invitation a current one of the backup's cluster.",
+                  r->has_invitation ? "the invitation" : "this host");
+    }
+}
+
+/* Chooses the CAs of the new cluster. An invitation that was made during a replacement of the CAs
+ * also has the old ones. They are dropped, because the cluster may have stopped trusting them
+ * since, and it can no longer be asked. */
+void restore_choose_cas(struct host *h, struct restore *r)
+{
+    r->has_new_cas = (h->record.phase < PHASE_ADDED || !host_has_keys(h)) && !r->has_invitation;
+    keys_drop_old(&r->invitation.cas);
+    if (r->has_new_cas) {
+        host_use_cas(h, keys_create(h->arena));
+    } else {
+        host_choose_cas(h, r->has_invitation ? &r->invitation : NULL);
+    }
+}

@@ -1,0 +1,37 @@
+/* restore_copy.c - what keeps `pintle restore --copy` apart from its original; see restore.h. */
+#include "tools/pintle/up/restore.h"
+
+const char *restore_begin_copy(struct host *h, struct restore *r)
+{
+    const char *prefix = str_printf(h->arena, "%s=", OPT_SNAPSHOT_URL->name);
+    const char *bucket = "";
+    STRINGS_EACH (setting, r->invitation.settings) {
+        bucket = str_starts(*setting, prefix) ? *setting + strlen(prefix) : bucket;
+    }
+    r->invitation = (struct host_record){0};
+    r->has_invitation = false;
+    if (h->flags.n_args == 0 && bucket[0] == '\0') {
+        host_fail(h, "--copy needs a SOURCE, or an --invitation that names a bucket");
+    }
+    return bucket;
+}
+
+void restore_check_copy(struct host *h, const struct restore *r)
+{
+    bool is_blank = h->record.phase == PHASE_NONE && h->saved == NULL;
+    if (r->data.kind == DATA_MEMBER || (!is_blank && h->record.phase != PHASE_PENDING)) {
+        host_fail(h,
+                  "this host is or was a member of a cluster, and a copy never replaces one. Use "
+                  "a blank host, or a --data-dir below /home or /tmp with other ports.");
+    }
+    if (host_setting(h, OPT_SNAPSHOT_URL)[0] != '\0') {
+        host_fail(h, "a copy must not upload to %s. Add --snapshot-url \"\", and name none in %s.",
+                  host_setting(h, OPT_SNAPSHOT_URL), h->overrides_file);
+    }
+    if (host_has_backups(h)) {
+        host_fail(h,
+                  "%s has backups, which the copy's own would displace. Give it another "
+                  "--snapshot-dir.",
+                  host_setting(h, OPT_SNAPSHOT_DIR));
+    }
+}
