@@ -56,6 +56,11 @@ groups:
         expr: min without (instance) (pintle_application_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
         labels: {severity: warning}
         annotations: {summary: "The newest certificate of the application {{ $labels.application }} has less than 30 days left."}
+      - alert: PintleApplicationCertificateUnknown
+        expr: max without (instance) (pintle_application_certificate_unknown) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The cluster does not know when the certificate of the application {{ $labels.application }} expires. Invite it again."}
       - alert: PintleNearQuota
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 10m

@@ -206,7 +206,7 @@ static void report_quota_alarm(struct judge *j, uint64_t id, const char *fix,
     if (full != NULL && full->quota_bytes > 0 && full->quota_bytes < largest_bytes) {
         fix = TEXT("Another member has a quota of %.0f bytes. Give %s the same%s, and then run:",
                    largest_bytes, full->name,
-                   is_made_by_up(j) ? ", as the fault about its settings says"
+                   is_made_by_up(j) ? " with `sudo pintle up --quota-backend-bytes`"
                                     : " with --quota-backend-bytes");
         commands = disarm;
     }

@@ -13,6 +13,7 @@
 
 #define NS_PER_MS 1000000
 #define NS_PER_S 1000000000
+#define PAUSE_MS 1000u
 
 struct worker {
     struct offsite *o;
@@ -28,7 +29,7 @@ struct offsite {
     struct offsite_metrics metrics;
     struct worker workers[N_JOBS];
     /* Shared between threads. A flag is set under the lock before `wake` is signalled. */
-    atomic_bool stopping;
+    atomic_bool stopping, is_paused;
     pthread_mutex_t lock;
     pthread_cond_t wake;
 };
@@ -128,9 +129,9 @@ static void *work(void *worker)
     enum uploader_job job = (enum uploader_job)(w - o->workers);
     background_thread();
     while (!o->stopping) {
-        sleep_ms(o, uploader_step(o->uploader, job));
+        sleep_ms(o, o->is_paused ? PAUSE_MS : uploader_step(o->uploader, job));
     }
-    for (bool has_more = job == JOB_LOG; has_more;) {
+    for (bool has_more = job == JOB_LOG && !o->is_paused; has_more;) {
         has_more = uploader_step(o->uploader, job) == 0;
     }
     return NULL;
@@ -181,6 +182,13 @@ void offsite_start(struct offsite *o, struct member *member)
     for (size_t i = 0; i < N_JOBS; i++) {
         o->workers[i].o = o;
         thread_start(&o->workers[i].thread, names[i], work, &o->workers[i]);
+    }
+}
+
+void offsite_pause(struct offsite *o, bool is_paused)
+{
+    if (o != NULL) {
+        o->is_paused = is_paused;
     }
 }
 

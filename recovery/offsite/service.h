@@ -25,6 +25,9 @@ MUST_CHECK enum err offsite_create(const struct uploader_config *config, struct 
 struct spool *offsite_spool(const struct offsite *o);
 /* Start the threads. A second call does nothing. */
 void offsite_start(struct offsite *o, struct member *member);
+/* A cluster that a restore has replaced must upload nothing, or its history would be the bucket's
+ * latest. A request that is under way goes on. */
+void offsite_pause(struct offsite *o, bool is_paused);
 /* Call it about once a second after offsite_start. It updates the metrics and returns the report,
  * even while a request to the bucket hangs. */
 struct offsite_report offsite_tick(struct offsite *o);

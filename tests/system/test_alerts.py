@@ -78,7 +78,8 @@ OF_THE_BUCKET = [
 
 
 APPLICATION = "pintle_application_certificate_expiry_timestamp_seconds"
-OF_UP = {"pintle_up_fault", APPLICATION}  # only a member of `pintle up` has these
+UNKNOWN = "pintle_application_certificate_unknown"
+OF_UP = {"pintle_up_fault", APPLICATION, UNKNOWN}  # only a member of `pintle up` has these
 
 
 class Alerts(unittest.TestCase):
@@ -105,7 +106,8 @@ class Alerts(unittest.TestCase):
             return float(values[f"{OFFSITE}known"]) and values
 
         cls.healthy = wait_for(scrape, despite=AssertionError) | {
-            APPLICATION: 0, "up": 1, REPAIR_STEP: None, "pintle_scrub_passes_total": "0+1",
+            **dict.fromkeys(OF_UP, 0), "up": 1, REPAIR_STEP: None,
+            "pintle_scrub_passes_total": "0+1",
             "pintle_backup_local_missing_bytes": 0,  # whatever the size of this machine's disk
             "pintle_backup_last_success_timestamp_seconds": "0+60"}
 
@@ -149,16 +151,19 @@ class Alerts(unittest.TestCase):
         both = ["CertificateExpires a", "CertificateCritical a"]
         self.check([("two days", {EXPIRY: 2 * 86400}, {EXPIRY: 31 * 86400}, both)])
 
-    def test_an_application_is_named_once_in_its_last_30_days(self):
+    def test_a_fault_of_up_is_named_per_member_and_an_application_once(self):
         soon, late = {APPLICATION: 29 * 86400}, {APPLICATION: 31 * 86400}
         self.check([("soon", soon, soon, ["ApplicationCertificateExpires"]),
-                    ("late", late, {}, [])])
+                    ("late", late, {}, []),
+                    ("fault", {"pintle_up_fault": 1}, {}, ["UpFault a"]),
+                    ("unknown", {UNKNOWN: 1}, {UNKNOWN: 1}, ["ApplicationCertificateUnknown"])])
 
     def test_the_best_informed_members_speak_for_the_bucket(self):
         self.check(OF_THE_BUCKET)
 
     def test_each_alert_fires_in_some_test(self):
-        fired = {*OF_ONE_MEMBER, *AFTER_HOURS, "CertificateCritical",
+        fired = {*OF_ONE_MEMBER, *AFTER_HOURS, "CertificateCritical", "UpFault",
+                 "ApplicationCertificateExpires", "ApplicationCertificateUnknown",
                  *(alert.split()[0] for row in OF_THE_BUCKET for alert in row[-1])}
         groups = yaml.safe_load(RULES.read_text())["groups"]
         self.assertEqual({rule["alert"] for g in groups for rule in g["rules"] if "alert" in rule},

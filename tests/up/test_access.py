@@ -2,7 +2,7 @@
 import shutil
 import unittest
 
-from case import Case
+from case import Case, forget_settings
 from fixtures import PINTLE, Member, wait_for
 from fixtures.bucket import KEY_ID, SECRET, S3Server
 from fixtures.process import Process
@@ -33,9 +33,9 @@ def faults(host):
 
 
 class Access(Case):
-    def grant(self, host):
+    def grant(self, host, bob="bob"):
         for words in (("role", "add", "a role"), ("user", "add", "ann:old"),
-                      ("user", "add", "bob:old"), ("user", "add", "eve", "--no-password"),
+                      ("user", "add", f"{bob}:old"), ("user", "add", "eve", "--no-password"),
                       ("role", "grant-permission", "a role", "readwrite", "k ", "l%"),
                       ("role", "grant-permission", "a role", "read", "secret"),
                       ("user", "grant-role", "ann", "a role"),
@@ -97,6 +97,8 @@ class Access(Case):
         a.stop()
         c = self.hosts.add("c")
         c.launch("restore", snapshot, "--invitation", invitation, "--gone=a,b", "--apply")
+        c.wait_ready().stop()  # a second restore must not settle what the first did not know
+        c.launch("restore", snapshot, "--gone=a,b", "--apply")
         c.wait_ready().ctl("user", "add", "later", "--no-password")
         b.up("--join", c.invite())
         self.assertEqual(rights(c), (expected[0] | {"later": rights(c)[0]["later"]}, expected[1]))
@@ -138,14 +140,101 @@ class Access(Case):
         a.kill()
         self.assertIn("bob", a.up().ctl("user", "list"))
 
+    def test_an_old_copy_revives_none_of_several_applications_even_without_the_file(self):
+        a, = self.cluster("a")
+        shops = [self.application(a, f"shop{i}", "--prefix=/shop/") for i in range(4)]
+        a.stop()
+        shutil.copytree(a.data_dir, a.home / "copy", symlinks=True)
+        a.up()
+        for shop in shops:
+            a.ctl("user", "delete", shop.user)
+        for has_file in True, False:
+            a.stop()
+            if not has_file:
+                (a.state_dir / "access").unlink()
+            shutil.rmtree(a.data_dir)
+            shutil.copytree(a.home / "copy", a.data_dir, symlinks=True)
+            self.assertEqual(a.up().ctl("user", "list").split(), ["root"])
+        (a.state_dir / "access").unlink()
+        wait_for((a.state_dir / "access").exists, "the file")
+        remembers(a, f" user {shops[0].user}")
+
+    def test_an_application_that_is_added_again_outlasts_an_upgrade_and_a_stale_join(self):
+        a, = self.cluster("a")
+        user = self.application(a, "shop", "--prefix=/shop/").user
+        a.ctl("user", "delete", user)
+        remembers(a, f" user {user}")
+        stale = a.invite()
+        a.ctl("user", "add", user, "--no-password")
+        self.hosts.add("b").up("--join", stale).stop()
+        forget_settings(a)
+        (a.state_dir / "access").unlink()
+        record = a.state_dir / "cluster"  # release 0.7 never forgets a revocation
+        record.write_text(record.read_text().replace("\nphase ", f"\nrevoked {user}\nphase "))
+        self.assertIn(user, a.up().ctl("user", "list"))
+
+    def test_a_withdrawal_in_an_old_copy_outlasts_the_restore_of_a_later_backup(self):
+        a, = self.cluster("a")
+        a.ctl("user", "add", "bob", "--no-password")
+        a.stop()
+        shutil.copytree(a.data_dir, a.home / "copy", symlinks=True)
+        self.grant(a.up(), bob="bill")
+        a.ctl("snapshot", "save", snapshot := self.hosts.root / "snapshot.db")
+        a.stop()
+        shutil.rmtree(a.data_dir)
+        (a.home / "copy").rename(a.data_dir)
+        a.up().ctl("user", "delete", "bob")
+        a.stop()
+        a.launch("restore", snapshot, "--apply").wait_ready()
+        self.assertNotIn("bob", a.ctl("user", "list"))
+
+    def test_a_host_that_knows_less_does_not_silence_one_that_knows_more(self):
+        a, = self.cluster("a")
+        for name in "bob", "eve":
+            a.ctl("user", "add", name, "--no-password")
+        snapshot = self.hosts.root / "snapshot.db"
+        a.ctl("snapshot", "save", snapshot)
+        remembers(a, "\nuser eve")
+        a.ctl("user", "delete", "bob")
+        invitation, b, c = a.invite(), self.hosts.add("b"), self.hosts.add("c")
+        remembers(b.up("--join", invitation), "\nuser eve")
+        a.ctl("user", "delete", "eve")
+        remembers(b, " user eve")
+        b.stop()
+        a.stop()
+        c.launch("restore", snapshot, "--invitation", invitation, "--gone=a,b", "--apply")
+        c.wait_ready()
+        for host, users in (b, ["bob", "root"]), (a, ["root"]):
+            host.up("--join", c.invite())
+            self.assertEqual(c.ctl("user", "list").split(), users)
+
+    def test_the_way_back_from_a_foreign_snapshot_has_the_clusters_own_users(self):
+        a, = self.cluster("a")
+        self.grant(a)
+        own, foreign = self.hosts.root / "own.db", self.foreign_snapshot()
+        a.ctl("snapshot", "save", own)
+        self.withdraw(a)
+        expected = rights(a)
+        for snapshot, users in (foreign, {"root"}), (own, {"root", "ann", "eve"}):
+            a.stop()
+            a.launch("restore", snapshot, "--gone=old", "--apply").wait_ready()
+            self.assertEqual(set(rights(a)[0]), users)
+            self.assertEqual(faults(a), "")  # the other cluster's member has never had the keys
+        self.assertEqual(rights(a)[0]["ann"], expected[0]["ann"])
+
+    def foreign_snapshot(self):
+        snapshot, plain = self.hosts.root / "foreign.db", Member(self.hosts.root / "old", "old")
+        self.addCleanup(plain.kill)
+        run([f"{PINTLE}ctl", "--endpoints", plain.launch().wait_ready().url, "snapshot", "save",
+             snapshot])
+        plain.stop()
+        return snapshot
+
     def test_a_store_without_authentication_serves_only_root(self):
         a, = self.cluster("a")
         shop = self.application(a, "shop", "--prefix=/shop/")
         a.stop()
-        snapshot, plain = self.hosts.root / "snapshot.db", Member(self.hosts.root / "old", "old")
-        self.addCleanup(plain.kill)
-        run([f"{PINTLE}ctl", "--endpoints", plain.launch().wait_ready().url, "snapshot", "save",
-             snapshot])
+        snapshot = self.foreign_snapshot()
         shutil.rmtree(a.data_dir)
         run([f"{PINTLE}utl", "snapshot", "restore", snapshot, "--data-dir", a.data_dir, "--name=a",
              f"--initial-cluster=a={a.peer_url}", f"--initial-advertise-peer-urls={a.peer_url}"])
@@ -157,6 +246,7 @@ class Access(Case):
         a.ctl("auth", "enable")
         wait_for(lambda: "auth-off" not in faults(a), "the end of the fault")
         self.assertIn("permission denied", shop.etcdctl("get", "key", status=1))
+        wait_for(lambda: "pintle/ca/" in a.ctl("role", "list"), "the note of the CAs")
 
     def test_an_administrator_turns_authentication_off(self):
         a, b = self.cluster("ab")

@@ -49,7 +49,9 @@ class Buckets(Case):
         a, b = self.a, self.b
         recipients = f"--snapshot-recipients={age_keygen(self.hosts.root)[1]}"
         self.refuses(a, CHOOSE, "up", self.bucket)
-        self.refuses(b, CHOOSE, "up", "--join", a.up().invite(), self.bucket)
+        b.up("--join", a.up().invite(), self.bucket).stop()
+        self.assertIn("A join takes --snapshot-url from the cluster", b.said())
+        self.assertNotIn("s3://", (b.state_dir / "member.env").read_text())
         a.stop()
         for verb in "up", "restore", "recover":
             self.refuses(a, CHOOSE, verb, self.bucket)

@@ -1,4 +1,4 @@
-"""`pintle up` in each state of a host, with and without --join. See decision 0148."""
+"""`pintle up` in each state of a host, with and without --join."""
 import fcntl
 import os
 import pathlib
@@ -416,7 +416,7 @@ class Joins(Case):
         invitation, history, old_id = a.invite(), self.history(c), self.ids(a)["c"]
         wait_for(lambda: a.ctl("member", "remove", "c"), despite=Failure, pause_max_s=0.5)
         c.process.wait_exit()
-        self.assertIn("still has the keys", c.said())
+        self.assertIn("has erased its keys", c.said())
         self.refuses(c, "was removed", "up")
         self.refuses(c, "has no member", "invite")
         self.refuses(c, f"was removed.*--discard {history}", "up", "--join", invitation)

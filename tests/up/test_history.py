@@ -88,7 +88,12 @@ class History(Case):
 
     def test_a_smaller_member_makes_room_under_a_leader_that_does_not(self):
         a = self.host("a").up("--auto-compaction-retention=0", *QUICK)
-        b = self.host("b").up("--join", a.invite(), QUOTA, "--auto-compaction-retention=auto")
+        b = self.host("b")
+        b.state_dir.mkdir()
+        (b.state_dir / "overrides.env").write_text(
+            f"ETCD_QUOTA_BACKEND_BYTES={QUOTA.partition('=')[2]}\n"
+            "ETCD_AUTO_COMPACTION_RETENTION=auto\n")
+        b.up("--join", a.invite())
         for n in range(50):  # 80 % of b's quota
             self.assertEqual(self.overwrite(a, f"key{n % 6}"), "")
         # Each jump of the clock breaks the links between the members, so there are only two.

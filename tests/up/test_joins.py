@@ -69,6 +69,13 @@ class Joins(Case):
         c.up("--join", b.invite())
         self.assertEqual(self.keys(b), ["x", "y"])
 
+    def test_an_undone_restore_gives_up_no_write_for_the_recovery_that_follows(self):
+        a, b, _, _ = self.restored_behind_its_peers()
+        shutil.rmtree(a.data_dir / "member")
+        next(a.data_dir.glob("member.*")).rename(a.data_dir / "member")
+        a.launch("recover", "--gone=b,c", APPLY).wait_ready()
+        self.refuses(b, "or more writes.*--discard", "up", "--join", a.invite())
+
     def test_a_host_does_not_leave_a_serving_cluster(self):
         a, b, c = self.cluster("abc")
         self.wait_peers(c, "abc")

@@ -96,17 +96,44 @@ class OneCluster(Case):
                  "the end of the lease, whose stream was open")
         self.assertEqual(self.keys(new), ["old"])
 
-    def test_the_earlier_store_on_the_restoring_host_lifts_the_verdict(self):
-        a, b, c = self.stopped("abc")
-        self.recover(a, "b,c")
-        self.assert_refuses(b.launch("up"))
+    def swap_store(self, host, aside):
+        host.stop()
+        (host.data_dir / "member").rename(host.home / "swapped")
+        aside.rename(host.data_dir / "member")
+        (host.home / "swapped").rename(aside)
+
+    def test_the_restoring_host_runs_either_store_that_is_swapped_in(self):
+        a, = self.stopped("a")
+        a.launch("recover", "--apply").wait_ready()
         aside = pathlib.Path(re.search(r"set aside in (\S+)\. ", a.said())[1])
+        self.put(a, "new")
+        for keys in ["old"], ["new", "old"]:
+            self.swap_store(a, aside)
+            self.assertEqual(self.keys(a.up()), keys)
+
+    def test_a_store_that_a_join_has_set_aside_serves_nobody_when_it_is_put_back(self):
+        b, = self.stopped("b")
+        a = self.hosts.add("a")
+        a.launch("restore", b.backups, "--invitation", self.invitation, "--gone=b", "--apply")
+        b.up("--join", a.wait_ready().invite())
         a.stop()
-        shutil.rmtree(a.data_dir / "member")
-        aside.rename(a.data_dir / "member")
-        a.up()
-        b.process.wait_said("admits all clients again")
-        self.assertEqual(self.keys(b), ["old"])
+        self.swap_store(b, pathlib.Path(re.search(r"set aside in (\S+)\. ", b.said())[1]))
+        self.assert_refuses(b.up())
+
+    def test_a_host_returns_from_a_restore_that_its_old_cluster_never_heard_of(self):
+        a, b = self.cluster("ab")
+        a.ctl("snapshot", "save", snapshot := self.hosts.root / "saved.db")
+        invitation, new = a.invite(), self.hosts.add("new")
+        b.stop()
+        a.stop()
+        new.launch("restore", snapshot, "--invitation", invitation, "--gone=a,b", "--apply")
+        b.up("--join", new.wait_ready().invite())
+        history = self.history(b)
+        b.stop()
+        new.stop()
+        b.up("--join", a.up().invite(), "--discard", history)
+        self.assertNotIn(REFUSES, b.said())
+        self.put(a, "served")
 
     def test_of_recoveries_on_all_hosts_at_once_at_most_one_serves(self):
         hosts = self.stopped("abc")
@@ -120,16 +147,15 @@ class OneCluster(Case):
         started = [host.wait_ready() for host in hosts if FOREGROUND in host.said()]
         self.assertLessEqual(len([host for host in started if REFUSES not in host.said()]), 1)
 
-    def test_two_recoveries_that_have_both_served_report_each_other(self):
+    def test_the_later_of_two_recoveries_stops_the_one_whose_host_it_has_called_gone(self):
         a, b, _ = self.stopped("abc")
         self.recover(a, "b,c")
+        self.put(a, "first")
         a.stop()
         self.recover(b, "a,c")
-        a.up()
-        for host in a, b:
-            self.assertIn("Neither has given the other up", self.fault(host, "two-clusters")["fix"])
-            self.put(host, host.name)
-        self.refuses(self.hosts.add("d"), "two clusters answer", "up", "--join", self.invitation)
+        self.assert_refuses(a.up())
+        self.assertIn("may have writes that the other lacks", self.fault(a, "replaced")["fix"])
+        self.put(b, "second")
 
     def test_a_host_that_pintleutl_has_restored_alone_refuses_clients(self):
         a, b, _ = self.hosts.cluster("abc")

@@ -1,6 +1,8 @@
 """The settings that all members share live in the cluster."""
 import base64
+import collections
 import os
+import re
 import socket
 import ssl
 import unittest
@@ -19,7 +21,12 @@ def quota(mib):
 
 
 def notes(host):
-    return [role for role in host.ctl("role", "list").split() if role.startswith("pintle/settings")]
+    """The values of the notes, each joined from its parts."""
+    values = collections.defaultdict(str)
+    for kind, digest, part in re.findall(r"(?m)^(pintle/settings[^/]*/)(\w+)/\d+/(.*)",
+                                         host.ctl("role", "list")):
+        values[kind, digest] += part
+    return [kind + value for (kind, _), value in values.items()]
 
 
 def wait_note(host, number):
@@ -64,10 +71,32 @@ class Settings(Case):
         wait_status(a, "b differs from the cluster's settings in --quota-backend-bytes")
         wait_for(lambda: has_name(b, "store.example"), "the shared name")
         self.assertEqual(metric(b, QUOTA), 4 * MIB)
-        for host in restart(b), restart(c), self.hosts.add("d").up("--join", stale):
+        for host in restart(b), restart(c), self.hosts.add("d").up("--join", stale, quota(4)):
             self.assertEqual(metric(host, QUOTA), 64 * MIB)
         wait_status(a, "differs", False)
         wait_note(a, 2)
+
+    def test_long_settings_reach_each_host_and_its_invitations(self):
+        a, b = self.cluster("ab")
+        a.environment = b.environment = {"AWS_ACCESS_KEY_ID": KEY_ID,
+                                         "AWS_SECRET_ACCESS_KEY": SECRET}
+        names = ",".join(f"store-{i}.example.org" for i in range(40))
+        wait_note(restart(a, BUCKET, "--snapshot-unencrypted", f"--shared-tls-san={names}"), 2)
+        self.assertIn("setting snapshot-url=s3://backups/store", b.invite().read_text())
+        self.assertIn("s3://backups/store", (restart(b).state_dir / "member.env").read_text())
+        self.assertTrue(has_name(b, "store-39.example.org"))
+
+    def test_dropping_an_override_is_refused_if_the_store_has_outgrown_the_note(self):
+        a, b = self.cluster("ab", quota(2))
+        for host in a, b:
+            (host.state_dir / "overrides.env").write_text(f"ETCD_QUOTA_BACKEND_BYTES={64 * MIB}\n")
+            restart(host)
+        for _ in range(6):
+            put_megabyte(a)
+        restart(a)
+        b.stop()
+        (b.state_dir / "overrides.env").unlink()
+        self.refuses(b, "does not fit", "up")
 
     def test_a_change_without_a_quorum_reaches_the_note_later(self):
         a, b, c = self.cluster("abc")
@@ -83,7 +112,10 @@ class Settings(Case):
         for _ in range(6):
             put_megabyte(a)
         restart(a)
-        self.refuses(self.hosts.add("b"), "does not fit", "up", "--join", a.invite(), quota(2))
+        b = self.hosts.add("b")
+        b.state_dir.mkdir(0o700, parents=True)
+        (b.state_dir / "overrides.env").write_text(f"ETCD_QUOTA_BACKEND_BYTES={2 * MIB}\n")
+        self.refuses(b, "does not fit", "up", "--join", a.invite())
         a.stop()
         self.refuses(a, "does not fit.*--quota-backend-bytes", "up", quota(2))
         (a.state_dir / "overrides.env").write_text(f"ETCD_QUOTA_BACKEND_BYTES={2 * MIB}\n")
@@ -98,7 +130,7 @@ class Settings(Case):
         a, _, c = self.cluster("abc")
         (c.state_dir / "overrides.env").write_text(f"ETCD_QUOTA_BACKEND_BYTES={2 * MIB}\n")
         restart(c)
-        wait_status(a, "overrides.env overrides --quota-backend-bytes")
+        wait_status(a, "c differs from the cluster's settings in --quota-backend-bytes")
         wait_for(lambda: "space exceeded" in put_megabyte(a, status=None), "the alarm")
         wait_status(a, "c has reached its quota of 2.1 MB")
         self.assertNotIn("compaction --physical", status(a))
@@ -127,11 +159,13 @@ class Settings(Case):
         self.assertNotIn("backups%2Fstore", str(notes(c)))
         self.assertNotIn("s3://", (c.state_dir / "member.env").read_text())
 
-    def without_note(self, *flags_of_b):
+    def without_note(self, quota_of_b=2048):
         """Two members, as release 0.7 has left them."""
         a = self.hosts.add("a").up(*QUICK)
-        b = self.hosts.add("b").up("--join", a.invite(), *flags_of_b)
+        b = self.hosts.add("b").up("--join", a.invite())
         forget_settings(a, b)
+        settings = b.state_dir / "member.env"
+        settings.write_text(settings.read_text().replace(str(2048 * MIB), str(quota_of_b * MIB)))
         return a.up(), b
 
     def test_members_that_agree_get_the_first_note(self):
@@ -142,7 +176,7 @@ class Settings(Case):
         wait_note(a, 1)
 
     def test_members_that_disagree_keep_their_settings_until_one_is_chosen(self):
-        a, b = self.without_note(quota(64))
+        a, b = self.without_note(64)
         b.up()
         wait_status(a, "The members disagree about --quota-backend-bytes")
         self.assertEqual([metric(host, QUOTA) for host in (a, b)], [2048 * MIB, 64 * MIB])

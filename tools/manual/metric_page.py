@@ -40,7 +40,8 @@ def expanded(source: str) -> str:
 
 def metrics_in(path: Path) -> dict[str, str]:
     source = path.read_text("utf-8")
-    if not re.search(r"\bmetrics_(counter|gauge|histogram|callback|set)|\bpage_add", source):
+    if not re.search(r"\bmetrics_(counter|gauge|histogram|callback|set)|\bpage_add"
+                     r"|\bround_export", source):
         return {}
     header = path.with_suffix(".h")
     source = expanded((header.read_text("utf-8") if header.exists() else "") + source)

@@ -53,6 +53,15 @@ int own_address_listen(const char *url)
     return fd;
 }
 
+void own_address_end_claim(void)
+{
+    const char *fd = getenv(OWN_ADDRESS_CLAIM);
+    if (fd != NULL) {
+        (void)close((int)strtol(fd, NULL, 10));
+        (void)unsetenv(OWN_ADDRESS_CLAIM); /* a restart in place must not close another file */
+    }
+}
+
 static bool is_wildcard(const char *address, const char *colon_port)
 {
     const char *colon = strrchr(address, ':');

@@ -15,6 +15,10 @@
 int own_address_bind_error(const char *host, const char *port);
 /* Returns a socket that listens at `url` and is closed by exec, or -1. */
 int own_address_listen(const char *url);
+/* A command that executes the server names such a socket in this variable. The server closes it just
+ * before it listens itself. */
+#define OWN_ADDRESS_CLAIM "PINTLE_CLAIM_FD"
+void own_address_end_claim(void);
 /* Whether one of `urls` is known to lead to a listener on one of the URLs in `listen`. Both lists
  * end with NULL. If this process is not `listening` yet, the port must also be free, because
  * otherwise the URL leads to another process. */

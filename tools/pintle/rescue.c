@@ -58,7 +58,8 @@ static void look(struct loop *l, struct loop_timer *t)
              F_INT("revision", engine_revision(member_engine(s->member))));
     open_port(s);
     server_start_backups(s);
-    if (keeper_restricts(s->keeper)) { /* a quorum would not help, so systemd must not wait */
+    if (keeper_admits(s->keeper) !=
+        ADMIT_ALL) { /* a quorum would not help, so systemd must not wait */
         sd_notify_ready(s->config.log);
     }
 }

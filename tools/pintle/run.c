@@ -21,6 +21,7 @@
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle/force_flag.h"
+#include "tools/pintle/own_address.h"
 #include "tools/pintle/ownership.h"
 #include "tools/pintle/process_limits.h"
 #include "tools/pintle/secrets.h"
@@ -228,6 +229,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     server_create_services(s);
     log_settings(s);
     warn_without_mincore(&s->config);
+    own_address_end_claim();
     server_bind(s);
     server_open_member(s);
     note_force_flag(s);

@@ -61,6 +61,7 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
         *s->guest->backup_error = backup_error(s->backup);
         *s->guest->backup_report = local;
     }
+    offsite_pause(s->offsite, keeper_admits(s->keeper) == ADMIT_RESCUE);
     struct offsite_report report = offsite_tick(s->offsite);
     if (s->guest != NULL && s->guest->bucket_tick != NULL &&
         s->guest->bucket_tick(s->guest->arg, &report)) {
@@ -73,6 +74,7 @@ void server_start_backups(struct server *s)
 {
     if (s->backup != NULL) {
         backup_start(s->backup);
+        offsite_pause(s->offsite, keeper_admits(s->keeper) == ADMIT_RESCUE);
         offsite_start(s->offsite, s->member);
         s->backup_tick.fire = on_backup_tick;
         loop_timer_set(s->loops[0], &s->backup_tick, loop_now_ms(s->loops[0]) + BACKUP_TICK_MS);
@@ -175,8 +177,8 @@ static void on_peer_request(void *arg, struct http_exchange *x, const struct htt
     const struct http_handler other = heal_peer_http(s->heal);
     if (s->keeper == NULL || strcmp(r->path, SUCCESSION_PATH) != 0) {
         other.handle(other.arg, x, r);
-    } else if (succession_answer(x, r)) {
-        keeper_wake(s->keeper);
+    } else {
+        succession_answer(x, r);
     }
 }
 

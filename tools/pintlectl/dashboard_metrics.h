@@ -12,10 +12,10 @@
 
 #include "recovery/diagnosis/facts.h"
 
-#define TRENDS_POINTS_MAX 300U     /* beyond this, the oldest point is dropped */
-#define TRENDS_GAUGES_MAX 256U     /* of one page; further ones are left out */
+#define TRENDS_POINTS_MAX 300U      /* beyond this, the oldest point is dropped */
+#define TRENDS_GAUGES_MAX 256U      /* of one page; further ones are left out */
 #define TRENDS_LINE_BYTES_MAX 2048U /* a longer line is skipped */
-#define TRENDS_GAP_MS 3500U        /* pages that are further apart give no point */
+#define TRENDS_GAP_MS 3500U         /* pages that are further apart give no point */
 
 struct trends;
 

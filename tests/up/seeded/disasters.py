@@ -102,7 +102,7 @@ class Disasters(Routine):
             other.kill()
         self.kept_until, self.cluster = kept_until | {self.cluster: 0}, cluster
         self.marked.clear()
-        self.rebuild("recover", host, [])
+        self.rebuild("recover", host, [f"--gone={self.members[0].url}"])
         self.rejoin(gone, needs_no_flag=False)
 
     def race(self):
@@ -120,19 +120,12 @@ class Disasters(Routine):
             self.count("one of simultaneous commands waits at a step")
             self.launch_with_step(verb, slow, *words)
             self.await_step(slow)
-        is_starting = slow and slow.stage() == "starting"
         for host in [host.launch(*words) for host in hosts if host is not slow]:
             self.await_outcome(host)
         if slow:
             slow.resume()
             self.await_outcome(slow)
         winners = [host for host in hosts if CHOICES in host.said()]
-        # The port is closed between the command and its server, so another command can pass then.
-        if is_overtaken := is_starting and len(winners) > 1:
-            self.count("a command overtakes a starting server", slow)
-            self.await_refusal(slow, ONE_CLUSTER)
-            slow.kill()
-            winners.remove(slow)
         require(len(winners) <= 1, ONE_CLUSTER, f"{verb} has succeeded on {winners}")
         for host in hosts:
             if CHOICES not in host.said():
@@ -144,7 +137,7 @@ class Disasters(Routine):
         else:
             self.rebuild(verb, self.random.choice(hosts), [])
         self.rejoin([host for host in hosts if host not in self.members],
-                    needs_no_flag=verb == "restore" and not is_overtaken)
+                    needs_no_flag=verb == "restore")
 
     def consent(self):
         names = sorted({host.name for host in self.network.machines})
@@ -258,6 +251,5 @@ class Disasters(Routine):
         for host, store in stores.items():
             host.stop()
             host.swap_store(store)
-        # The record names the former cluster, so `up` would refuse this store. The server takes it.
         for host in stores:
-            assert host.boot()
+            host.launch("up")

@@ -177,7 +177,7 @@ class Promises:
         for path in [*host.data_dir.glob("member/snap/store.mdb"),
                      *host.data_dir.glob("member/wal/*.seg")]:
             if MARK not in os.listxattr(path):
-                os.setxattr(path, MARK, f"{len(self.marked[host])} {path.name}".encode())
+                os.setxattr(path, MARK, f"{time.monotonic_ns()} {path.name}".encode())
             self.marked[host][os.getxattr(path, MARK)] = path.stat().st_size
         host.sync()
 

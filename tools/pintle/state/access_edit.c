@@ -31,20 +31,10 @@ static struct fields fields_of(struct arena *a, const char *fact)
     return f;
 }
 
-/* The first fact that begins with `prefix`, or NULL. */
 static const char *find(const struct access *access, const char *prefix)
 {
-    size_t low = 0;
-    for (size_t high = access->n_facts; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(access->facts[middle], prefix) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < access->n_facts && str_starts(access->facts[low], prefix) ? access->facts[low]
-                                                                           : NULL;
+    const char *const *found = access_first_fact(access, prefix);
+    return found != NULL ? *found : NULL;
 }
 
 void access_grant(const struct access_editor *e, const char *fact)
@@ -93,8 +83,7 @@ void access_withdraw(const struct access_editor *e, const char *fact)
         /* No password matches an empty hash. */
         APPLY(user_change_password, UserChangePassword, .name = f.text[1],
               .hashedpassword = has_none ? NULL : hash);
-        /* Only a user that was deleted and added again can differ in the option no_password. */
-        if (has_none != str_eq(f.text[2], FACT_NO_PASSWORD)) {
+        if (e->replaces_users && has_none != str_eq(f.text[2], FACT_NO_PASSWORD)) {
             APPLY(user_delete, UserDelete, .name = f.text[1]);
         }
     }

@@ -20,6 +20,25 @@ static void end(void *state)
     dict_clear(&((struct custody *)state)->names, free);
 }
 
+/* A store that has come by `mv` or `pintleutl` may name no CAs, or dropped ones. Its backups
+ * would count as another cluster's, or would fit an invitation with those old CAs. */
+static void renew_notes(struct round *r, const char *const *noted)
+{
+    const struct authorities *cas = &r->record.cas;
+    const char *old = keys_old_fingerprint(r->arena, cas);
+    const char *own = keys_fingerprint(r->arena, cas);
+    bool is_decided = r->admits == ADMIT_ALL && member_status(r->member).leader != 0;
+    STRINGS_EACH (print, noted) {
+        is_decided &= str_in(*print, cas->former) || (old == NULL && str_eq(*print, own));
+    }
+    if (is_decided && (old == NULL || round_set_note(r, NOTE_CA, old, true) == OK) &&
+        round_set_note(r, NOTE_CA, own, true) == OK) {
+        STRINGS_EACH (print, noted) {
+            (void)!round_set_note(r, NOTE_CA, *print, str_in(*print, STRINGS(own, old)));
+        }
+    }
+}
+
 static void check_replacement(struct round *r, const char *const *noted)
 {
     const struct authorities *cas = &r->record.cas;
@@ -90,6 +109,7 @@ static void check(void *state, struct round *r)
     if (!r->is_current) {
         return;
     }
+    renew_notes(r, noted);
     check_replacement(r, noted);
     const char *const *names = NULL;
     LINKED_EACH (holder, find_holders(s, r, keys_newest(a, &r->record.cas, noted))) {

@@ -1,5 +1,6 @@
 /* erase.h - what a host does with its private keys once its member is removed.
  *
+ * What        It erases the keys that Pintle has made, and then tells the cluster.
  * Callers     keeper.c, and tools/pintle/up.
  * Thread      main.
  * Source      tools/pintle/up/README.md

@@ -1,7 +1,6 @@
 /* holders.c - see holders.h. */
 #include "tools/pintle/state/holders.h"
 
-#include "base/linked.h"
 #include "base/string_list.h"
 #include "base/url_escape.h"
 #include "tools/pintle/state/keys.h"
@@ -39,11 +38,6 @@ struct holder *holders_of(struct arena *a, const char *const *roles)
 bool holders_is_at_large(struct arena *a, const struct holder *holder, const char *const *roles,
                          const struct host_record *record)
 {
-    LINKED_EACH (m, record->members) {
-        if (holder->url[0] != '\0' && str_eq(holder->url, m->client_url)) {
-            return false;
-        }
-    }
     const struct authorities *cas = &record->cas;
     return !str_in(str_printf(a, NOTE_ERASED "%s", holder->id), roles) &&
            str_in(holder->ca, STRINGS(keys_newest(a, cas, notes_of(a, roles, NOTE_CA)),

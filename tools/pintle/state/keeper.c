@@ -17,6 +17,7 @@
 #include "base/thread.h"
 #include "base/url.h"
 #include "engine/history_name.h"
+#include "tools/pintle/sd_notify.h"
 #include "tools/pintle/state/erase.h"
 #include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/keys.h"
@@ -29,19 +30,8 @@
 #define COMPLAINT_PAUSE_S 600 /* least time between two logged failures */
 
 static const struct guard *const guards[] = {
-    &guard_follow,
-
-    &guard_succession,
-
-    &guard_access,
-
-    &guard_settings,
-
-    &guard_alarms,
-
-    &guard_custody,
-
-    &guard_applications,
+    &guard_follow, &guard_succession, &guard_access,       &guard_settings,
+    &guard_alarms, &guard_custody,    &guard_applications,
 };
 
 struct keeper {
@@ -170,18 +160,16 @@ static bool erase(struct arena *a, const struct config *c, struct host_record *r
 
 /* --- rounds --- */
 
-/* Returns whether the users or roles have changed. */
-static bool read_names(struct keeper *k)
+static void read_names(struct keeper *k)
 {
     struct auth *auth = engine_auth(member_engine(k->member));
     if (k->names_arena != NULL && auth_revision(auth) == k->auth_revision) {
-        return false;
+        return;
     }
     k->auth_revision = auth_revision(auth);
     arena_destroy(&k->names_arena);
     k->names_arena = xarena_create(0);
     k->names = auth_names(auth, k->names_arena);
-    return true;
 }
 
 static void export_gauges(struct keeper *k, const struct round_gauge *gauges)
@@ -203,10 +191,11 @@ static void admit(struct keeper *k, const struct round *r)
 {
     const char *reason = str_or(r->reason, "its checks are not finished");
     etcd_server_restrict(k->etcd, r->admits, reason);
-    if (atomic_exchange(&k->admits, r->admits) == r->admits) {
+    enum admission lasting = r->is_current || r->admits == ADMIT_RESCUE ? r->admits : ADMIT_ALL;
+    if (atomic_exchange(&k->admits, lasting) == lasting) {
         return;
     }
-    if (r->admits == ADMIT_ALL) {
+    if (lasting == ADMIT_ALL) {
         log_msg(k->config->log, LOG_INFO, "this member admits all clients again");
     } else {
         log_warn(k->config->log, "this member refuses clients", F_STR("reason", reason));
@@ -232,9 +221,15 @@ static struct tls_connection *take_connections(struct keeper *k, struct arena *a
     return all;
 }
 
+static const char *shared_names(struct arena *a, const struct host_record *record)
+{
+    return str_join(a, shared_names_of(a, shared_newest(record->shared)), ",");
+}
+
 static void run_round(struct keeper *k, bool is_running)
 {
     struct round r = {.arena = xarena_create(0),
+                      .keeper = k,
                       .config = k->config,
                       .dir = k->dir,
                       .member = k->member,
@@ -244,7 +239,7 @@ static void run_round(struct keeper *k, bool is_running)
                       .is_running = is_running,
                       .record = k->record};
     /* This follows the reading of `serves`, so that the names of a current round are current. */
-    r.has_new_names = read_names(k);
+    read_names(k);
     r.names = k->names;
     r.connections = take_connections(k, r.arena);
     for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
@@ -252,9 +247,7 @@ static void run_round(struct keeper *k, bool is_running)
     }
     export_gauges(k, r.gauges);
     admit(k, &r);
-    /* A change of the settings may bring new names for the certificate. */
-    k->has_keys &= str_eq(str_or(shared_newest(k->record.shared), ""),
-                          str_or(shared_newest(r.record.shared), ""));
+    k->has_keys &= str_eq(shared_names(r.arena, &k->record), shared_names(r.arena, &r.record));
     k->has_keys &=
         keys_are_being_replaced(&r.record.cas) == keys_are_being_replaced(&k->record.cas);
     keep(k, &r.record);
@@ -313,7 +306,9 @@ struct keeper *keeper_open(struct config *c, const struct server_tls *tls)
     struct err_ctx ec = {{0}};
     enum err e = host_record_load(a, dir, &record, &ec);
     if (e == OK && record.phase == PHASE_REMOVED) {
-        exit(erase(a, c, &record) ? 0 : 1);
+        bool is_erased = erase(a, c, &record);
+        sd_notify_ready(c->log); /* or systemd would count the exit as a failure, and try again */
+        exit(is_erased ? 0 : 1);
     }
     if (e == OK) {
         e = record.phase != PHASE_NONE
@@ -386,6 +381,10 @@ void keeper_start(struct keeper *k, struct member *member, struct etcd_server *e
     if (record.cluster_id != cluster_id || record.member_id != member_id ||
         record.phase < PHASE_ADDED) {
         record.phase = PHASE_ADDED;
+        if (record.cluster_id != 0 && record.cluster_id != cluster_id) {
+            record.left = host_record_append(a, record.left,
+                                             STRINGS(str_printf(a, "%" PRIx64, record.cluster_id)));
+        }
         record.cluster_id = cluster_id;
         record.member_id = member_id;
         record.members = notes_members(a, member_engine(member));
@@ -394,15 +393,15 @@ void keeper_start(struct keeper *k, struct member *member, struct etcd_server *e
         keep(k, &record);
     }
     arena_destroy(&a);
-    run_round(k, false);
     k->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (k->wake_fd < 0) {
         thread_die("keeper", errno);
     }
+    run_round(k, false);
     thread_start(&k->thread, "keeper", keeper_main, k);
 }
 
-static void wake(const struct keeper *k)
+void keeper_wake(const struct keeper *k)
 {
     (void)eventfd_write(k->wake_fd, 1); /* the counter cannot overflow */
 }
@@ -410,19 +409,14 @@ static void wake(const struct keeper *k)
 bool keeper_serves(struct keeper *k)
 {
     if (k != NULL && !atomic_exchange(&k->serves, true)) {
-        wake(k);
+        keeper_wake(k);
     }
     return k == NULL || k->has_decided;
 }
 
-void keeper_wake(const struct keeper *k)
+enum admission keeper_admits(const struct keeper *k)
 {
-    wake(k);
-}
-
-bool keeper_restricts(const struct keeper *k)
-{
-    return k != NULL && k->admits != ADMIT_ALL;
+    return k != NULL ? k->admits : ADMIT_ALL;
 }
 
 /* Wakes the keeper after a change of the members, users or roles. Such a change is recorded at
@@ -435,7 +429,7 @@ void keeper_applied(struct keeper *k, const struct raft_entry *entry)
     uint64_t revision = auth_revision(engine_auth(member_engine(k->member)));
     if (entry->type != RAFT_ENTRY_NORMAL || revision != k->applied_auth_revision) {
         k->applied_auth_revision = revision;
-        wake(k);
+        keeper_wake(k);
     }
 }
 
@@ -447,7 +441,7 @@ void keeper_close(struct keeper **kp, bool is_removed)
         return;
     }
     k->stops = true;
-    wake(k);
+    keeper_wake(k);
     pthread_join(k->thread, NULL);
     if (is_removed) {
         k->record.phase = PHASE_REMOVED;

@@ -11,6 +11,7 @@
 #ifndef TOOLS_PINTLE_STATE_KEEPER_H
 #define TOOLS_PINTLE_STATE_KEEPER_H
 
+#include "api/etcd/admission.h"
 #include "raft/member/member.h"
 #include "tools/pintle/config.h"
 
@@ -31,8 +32,8 @@ void keeper_start(struct keeper *k, struct member *member, struct etcd_server *e
  * and the keeper copies it into the record. Returns whether a round has since decided which clients
  * to admit. The caller repeats the call until then. */
 bool keeper_serves(struct keeper *k);
-/* Whether the last round has shut any clients out. */
-bool keeper_restricts(const struct keeper *k);
+/* Whom the last round has admitted, apart from a restriction that catching up will end. */
+enum admission keeper_admits(const struct keeper *k);
 /* Start a round at once. Any thread; `k` must not be NULL. */
 void keeper_wake(const struct keeper *k);
 /* The member loop calls this after it has applied each entry. */

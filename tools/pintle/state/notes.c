@@ -3,8 +3,11 @@
 
 #include <stdlib.h>
 
+#include "api/tls/pki.h"
 #include "base/string_list.h"
 #include "engine/engine.h"
+
+#define PART_BYTES 160u
 
 static bool is_word(const char *text)
 {
@@ -24,6 +27,37 @@ const char *const *notes_of(struct arena *a, const char *const *roles, const cha
         }
     }
     return found;
+}
+
+static const char *digest_of(struct arena *a, const char *value)
+{
+    return str_printf(a, "%.8s/", pki_digest(a, slice_str(value)));
+}
+
+const char *const *notes_split(struct arena *a, const char *value)
+{
+    const char *const *parts = NULL;
+    for (size_t at = 0; value != NULL && at < strlen(value); at += PART_BYTES) {
+        parts = string_list_with(a, parts,
+                                 str_printf(a, "%s%04zu/%.*s", digest_of(a, value), at / PART_BYTES,
+                                            (int)PART_BYTES, value + at));
+    }
+    return parts;
+}
+
+const char *const *notes_joined(struct arena *a, const char *const *roles, const char *kind)
+{
+    const char *const *values = NULL;
+    const char *value = "";
+    STRINGS_EACH (part, notes_of(a, roles, kind)) {
+        const char *number = str_or(strchr(*part, '/'), "/") + 1;
+        value = str_printf(a, "%s%s", str_starts(number, "0000/") ? "" : value,
+                           str_or(strchr(number, '/'), "/") + 1);
+        if (str_starts(*part, digest_of(a, value))) {
+            values = string_list_with(a, values, value);
+        }
+    }
+    return values;
 }
 
 bool notes_is_invited(const char *name)

@@ -19,8 +19,8 @@
 #define NOTE_ANY "pintle/"                         /* every note's name begins so */
 #define NOTE_CA "pintle/ca/"                       /* the fingerprint of a client CA in use */
 #define NOTE_RESTORED_FROM "pintle/restored-from/" /* the history of a restored backup */
-#define NOTE_ACCESS "pintle/access/" /* the order up to which withdrawals are settled */
-#define NOTE_GONE "pintle/gone/"     /* the client URL of a member that a restore has left behind */
+#define NOTE_ACCESS "pintle/access/"               /* which withdrawals count (access_memory.h) */
+#define NOTE_GONE "pintle/gone/" /* the client URL of a member that a restore has left behind */
 #define NOTE_GONE_PEER "pintle/gone-peer/" /* that client URL, a comma, and the member's peer URL */
 #define NOTE_REPLACED "pintle/replaced/"   /* the id of a cluster that a restore has given up */
 #define NOTE_BEGAN "pintle/began/"         /* the first revision after a restore */
@@ -29,8 +29,8 @@
 #define NOTE_ERASED "pintle/erased/"       /* the id of one that has them no more */
 #define NOTE_CERTIFICATE "pintle/certificate/" /* the certificate of an invited user (issued.h) */
 
-#define NOTE_SETTINGS "pintle/settings/" /* the shared settings (shared.h) */
-/* A member's id and the settings that it runs with, while the cluster has no NOTE_SETTINGS. */
+#define NOTE_SETTINGS "pintle/settings/" /* the shared settings (shared.h), in parts */
+/* A member's id and the settings that it runs with, in parts, until there is a NOTE_SETTINGS. */
 #define NOTE_SETTINGS_OF "pintle/settings-of/"
 
 /* `pintle invite --user NAME` creates a user and a role that are both named NAME, a plus sign, and
@@ -39,6 +39,11 @@
 
 /* The values of all notes of one kind: the rest of each role name that begins with `kind`. */
 const char *const *notes_of(struct arena *a, const char *const *roles, const char *kind);
+/* A role's name is short, so a long value takes several notes. Each begins with the value's digest,
+ * so that parts of different values do not mix, and an incomplete one does not count. */
+const char *const *notes_split(struct arena *a, const char *value);
+/* The complete values of one kind. `roles` must be sorted. */
+const char *const *notes_joined(struct arena *a, const char *const *roles, const char *kind);
 bool notes_is_invited(const char *user);
 /* The invited users that have been revoked. Deleting such a user leaves its role of the same name
  * behind, so these are the invited roles that have no user. `names.users` must be sorted. */

@@ -26,6 +26,7 @@ static const struct field {
     {"cluster", FIELD_ID, AT(cluster_id)},
     {"self", FIELD_ID, AT(member_id)},
     {"history", FIELD_LIST, AT(histories)},
+    {"left", FIELD_LIST, AT(left)},
     {"verdict", FIELD_LIST, AT(verdicts)},
     {"setting", FIELD_LIST, AT(settings)},
     {"shared", FIELD_LIST, AT(shared)},

@@ -88,6 +88,7 @@ struct host_record {
     /* The names of this cluster's history (its lineage) and of the histories that it was restored
      * from, the newest last. */
     const char *const *histories;
+    const char *const *left;     /* the ids, in hex, of clusters whose stores were swapped out */
     const char *const *verdicts; /* which clusters have replaced which (statement.h) */
     const struct known_member *members;
     const char *const *revoked;  /* invited users that were deleted */

@@ -34,6 +34,7 @@ struct round_gauge {
 
 struct round {
     struct arena *arena; /* lasts for this round */
+    const struct keeper *keeper;
     const struct config *config;
     const char *dir; /* the state directory */
     struct member *member;
@@ -44,7 +45,6 @@ struct round {
     bool is_current;
     bool is_running; /* false in the first and the last round, which cannot change the cluster */
     struct auth_names names; /* all users and roles, and so the notes */
-    bool has_new_names;      /* users, roles or permissions have changed since the last round */
     /* Of clients and peers: the open ones, and those that have closed since the last round. */
     struct tls_connection *connections;
 

@@ -12,8 +12,6 @@
 struct running {
     struct arena *arena; /* owned; holds the lists */
     const char *const *settings;
-    const char *const
-        *overridden; /* those of `settings` that the overrides file had at the start */
 };
 
 static void end(void *state)
@@ -34,7 +32,6 @@ static void read_running(struct running *s, const struct round *r)
         for (size_t i = 0; i < file.n; i++) {
             if (str_eq(file.items[i].name, f->name)) {
                 value = shared_saved_form(f, text);
-                s->overridden = setting_with(a, s->overridden, f->name, value);
             }
         }
         s->settings = setting_with(a, s->settings, f->name, value);
@@ -45,8 +42,9 @@ static void read_running(struct running *s, const struct round *r)
  * only hold the round up. */
 static void set_note(struct round *r, const char *kind, const char *text, bool is_wanted)
 {
-    if (member_status(r->member).leader != 0 && r->admits != ADMIT_RESCUE) {
-        (void)!round_set_note(r, kind, text, is_wanted);
+    bool goes_on = member_status(r->member).leader != 0 && r->admits != ADMIT_RESCUE;
+    STRINGS_EACH (part, notes_split(r->arena, text)) {
+        goes_on = goes_on && round_set_note(r, kind, *part, is_wanted) == OK;
     }
 }
 
@@ -86,24 +84,19 @@ static void compare(const struct running *s, struct round *r, const char *const 
 {
     struct arena *a = r->arena;
     const char *const *flags = shared_differences(a, s->settings, wanted);
-    const char *const *overridden = shared_differences(a, s->overridden, wanted);
     if (flags == NULL) {
         return;
     }
-    round_report(
-        r,
-        (struct round_fault){
-            .kind = "settings-differ",
-            .title = str_printf(a, "%s differs from the cluster's settings in %s", r->config->name,
-                                str_join(a, flags, ", ")),
-            .fix = overridden == NULL
-                       ? "While all members are up, run `sudo pintle up` on its host."
-                       : str_printf(a,
-                                    "On its host, %s overrides %s. Take that out. Then, while all "
-                                    "members are up, run `sudo systemctl stop pintle` and `sudo "
-                                    "pintle up` there.",
-                                    host_record_overrides_file(a, r->dir),
-                                    str_join(a, overridden, ", "))});
+    round_report(r, (struct round_fault){
+                        .kind = "settings-differ",
+                        .title = str_printf(a, "%s differs from the cluster's settings in %s",
+                                            r->config->name, str_join(a, flags, ", ")),
+                        .fix = str_printf(
+                            a,
+                            "While all members are up, run `sudo pintle up` on its host. If %s "
+                            "overrides these settings, first take that out and stop the member, "
+                            "or add --share-settings to give them to all.",
+                            host_record_overrides_file(a, r->dir))});
 }
 
 static void check(void *state, struct round *r)
@@ -115,8 +108,8 @@ static void check(void *state, struct round *r)
     if (!r->is_current || r->record.phase != PHASE_MEMBER) {
         return;
     }
-    const char *const *notes = notes_of(r->arena, r->names.roles, NOTE_SETTINGS);
-    const char *const *offers = notes_of(r->arena, r->names.roles, NOTE_SETTINGS_OF);
+    const char *const *notes = notes_joined(r->arena, r->names.roles, NOTE_SETTINGS);
+    const char *const *offers = notes_joined(r->arena, r->names.roles, NOTE_SETTINGS_OF);
     const char *note = shared_choose(r->record.shared, notes);
     if (note == NULL) {
         seek_agreement(s, r, offers);

@@ -3,23 +3,22 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "tools/pintle/state/given_up.h"
 #include "tools/pintle/state/notes.h"
 
-/* A verdict and the first line of a statement both have five hexadecimal numbers and two URLs. */
-#define N_NUMBERS 5u
-#define LINE_FORMAT "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %s %s"
 #define VERDICT_LINE "verdict "
 
-/* Returns the URLs, or NULL for a malformed line. A later release may add words behind them. */
-static const char *const *read_line(struct arena *a, const char *line, uint64_t out[N_NUMBERS])
+/* A verdict and the first line of a statement have `n` hexadecimal numbers and two URLs. Returns the
+ * URLs, or NULL for a malformed line. A later release may add words behind them. */
+static const char *const *read_line(struct arena *a, const char *line, uint64_t *out, size_t n)
 {
     const char *const *words = str_split(a, line, ' ');
-    bool is_good = string_list_count(words) >= N_NUMBERS + 2;
-    for (size_t i = 0; is_good && i < N_NUMBERS; i++) {
+    bool is_good = string_list_count(words) >= n + 2;
+    for (size_t i = 0; is_good && i < n; i++) {
         char *end = NULL;
         out[i] = strtoull(words[i], &end, 16);
         is_good = end != words[i] && *end == '\0';
@@ -27,58 +26,27 @@ static const char *const *read_line(struct arena *a, const char *line, uint64_t 
     for (const char *c = line; *c != '\0'; c++) { /* the URLs go into the record */
         is_good &= (unsigned char)*c >= ' ' && (unsigned char)*c < 0x7f;
     }
-    return is_good ? words + N_NUMBERS : NULL;
+    return is_good ? words + n : NULL;
 }
 
 /* --- verdicts --- */
 
 const char *verdict_text(struct arena *a, const struct verdict *v)
 {
-    return str_printf(a, LINE_FORMAT, v->cluster_id, v->successor_id, (uint64_t)v->step,
-                      (uint64_t)v->shared, (uint64_t)v->first, v->client_url, v->peer_url);
-}
-
-const struct verdict *verdicts_of(struct arena *a, const char *const *texts)
-{
-    struct verdict *all = NULL, **link = &all;
-    STRINGS_EACH (text, texts) {
-        uint64_t n[N_NUMBERS];
-        const char *const *urls = read_line(a, *text, n);
-        if (urls != NULL && n[2] >= VERDICT_REPLACED && n[2] <= VERDICT_FINAL) {
-            *link = xarena_alloc(a, sizeof(**link));
-            **link = (struct verdict){n[0],          n[1],          (enum verdict_step)n[2],
-                                      (int64_t)n[3], (int64_t)n[4], urls[0],
-                                      urls[1],       NULL};
-            link = &(*link)->next;
-        }
-    }
-    return all;
-}
-
-static bool applies(const struct verdict *v, uint64_t cluster_id)
-{
-    return (v->cluster_id == 0 || v->cluster_id == cluster_id) && v->successor_id != cluster_id;
-}
-
-/* 0: there is no verdict about these two. */
-static unsigned step_of(const struct verdict *all, uint64_t cluster_id, uint64_t successor_id)
-{
-    unsigned step = 0;
-    LINKED_EACH (v, all) {
-        if (applies(v, cluster_id) && v->successor_id == successor_id && v->step > step) {
-            step = v->step;
-        }
-    }
-    return step;
+    return str_printf(a, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %s %s", v->cluster_id,
+                      v->successor_id, (uint64_t)v->shared, (uint64_t)v->first, v->client_url,
+                      v->peer_url);
 }
 
 const struct verdict *verdict_against(struct arena *a, const char *const *texts,
                                       uint64_t cluster_id)
 {
-    const struct verdict *all = verdicts_of(a, texts);
-    LINKED_EACH (v, all) {
-        if (applies(v, cluster_id) && v->step != VERDICT_UNDONE &&
-            v->step == step_of(all, cluster_id, v->successor_id)) {
+    STRINGS_EACH (text, texts) {
+        uint64_t n[4];
+        const char *const *urls = read_line(a, *text, n, ARRAY_LEN(n));
+        if (urls != NULL && n[0] == cluster_id) {
+            struct verdict *v = xarena_alloc(a, sizeof(*v));
+            *v = (struct verdict){n[0], n[1], (int64_t)n[2], (int64_t)n[3], urls[0], urls[1]};
             return v;
         }
     }
@@ -92,7 +60,8 @@ const char *const *statement_notes(struct arena *a, const char *const *roles)
     const char *const *notes = NULL;
     STRINGS_EACH (role, roles) {
         if (str_starts(*role, NOTE_RESTORED_FROM) || str_starts(*role, NOTE_GAVE_UP) ||
-            str_starts(*role, NOTE_REPLACED) || str_starts(*role, NOTE_BEGAN)) {
+            str_starts(*role, NOTE_REPLACED) || str_starts(*role, NOTE_BEGAN) ||
+            str_starts(*role, NOTE_GONE)) {
             notes = string_list_with(a, notes, *role);
         }
     }
@@ -102,8 +71,9 @@ const char *const *statement_notes(struct arena *a, const char *const *roles)
 const char *statement_text(struct arena *a, const struct statement *s)
 {
     struct bytes out = {0};
-    bytes_printf(&out, LINE_FORMAT "\n", s->cluster_id, s->member_id, s->history,
-                 (uint64_t)s->revision, (uint64_t)s->standing, s->client_url, s->peer_url);
+    bytes_printf(&out, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %s %s\n",
+                 s->cluster_id, s->member_id, s->history, (uint64_t)s->revision,
+                 (uint64_t)s->standing, s->client_url, s->peer_url);
     STRINGS_EACH (note, s->notes) {
         bytes_printf(&out, "%s\n", *note);
     }
@@ -116,8 +86,8 @@ const char *statement_text(struct arena *a, const struct statement *s)
 bool statement_parse(struct arena *a, struct slice text, struct statement *out)
 {
     const char *const *lines = str_split(a, str_of_slice(a, text), '\n');
-    uint64_t n[N_NUMBERS];
-    const char *const *urls = read_line(a, str_or(lines[0], ""), n);
+    uint64_t n[5];
+    const char *const *urls = read_line(a, str_or(lines[0], ""), n, ARRAY_LEN(n));
     if (urls == NULL || n[0] == 0 || n[4] > STANDING_SERVING) {
         return false;
     }
@@ -154,16 +124,34 @@ static bool names(struct arena *a, const struct statement *x, const struct state
     return is_named;
 }
 
+/* The first revision after the cluster's latest restore, which follows that host's clock. */
+static int64_t began(struct arena *a, const struct statement *s)
+{
+    int64_t latest = 0;
+    STRINGS_EACH (note, notes_of(a, s->notes, NOTE_BEGAN)) {
+        latest = MAX(latest, strtoll(*note, NULL, 10));
+    }
+    return latest;
+}
+
+/* A restore cannot name a cluster that an earlier one has made without its knowledge. But the
+ * administrator has declared that host gone. That counts only once the later cluster has served,
+ * because until then it stands back itself. A member that is joining has no notes to compare. */
 bool statement_gives_up(struct arena *a, const struct statement *x, const struct statement *y)
 {
-    return x->cluster_id != y->cluster_id && names(a, x, y) && !names(a, y, x);
+    bool is_declared_gone = str_in(y->client_url, notes_of(a, x->notes, NOTE_GONE)) &&
+                            began(a, y) > 0 && began(a, x) > began(a, y) &&
+                            x->standing != STANDING_NEW &&
+                            verdict_against(a, x->verdicts, x->cluster_id) == NULL;
+    return x->cluster_id != y->cluster_id && (names(a, x, y) || is_declared_gone) &&
+           !names(a, y, x);
 }
 
 struct verdict statement_verdict(struct arena *a, const struct statement *successor,
                                  const struct statement *old)
 {
-    struct verdict v = {old->cluster_id, successor->cluster_id, VERDICT_REPLACED,
-                        .client_url = successor->client_url, .peer_url = successor->peer_url};
+    struct verdict v = {old->cluster_id, successor->cluster_id, .client_url = successor->client_url,
+                        .peer_url = successor->peer_url};
     LINKED_EACH (note, given_up_of(a, successor->notes)) {
         if (str_eq(note->history, host_record_history(a, old->history)) && note->revision > 0 &&
             (v.shared == 0 || note->revision < v.shared)) {
@@ -193,26 +181,17 @@ static bool stands_back(struct arena *a, const struct statement *own, const stru
 const char *const *statement_hear(struct arena *a, const struct statement *own,
                                   const struct statement *other)
 {
-    const char *const *texts = own->verdicts;
-    const struct verdict *known = verdicts_of(a, texts);
-    uint64_t id = own->cluster_id;
-    if (other->cluster_id == id) {
-        LINKED_EACH (told, verdicts_of(a, other->verdicts)) {
-            struct verdict v = *told;
-            v.cluster_id = id;
-            if (applies(told, id) && v.step > step_of(known, id, v.successor_id)) {
-                texts = string_list_with(a, texts, verdict_text(a, &v));
-            }
-        }
-    } else if (statement_gives_up(a, other, own) || stands_back(a, own, other)) {
-        unsigned step = step_of(known, id, other->cluster_id);
-        if (step == 0 || step == VERDICT_UNDONE) {
-            struct verdict v = statement_verdict(a, other, own);
-            v.step = (enum verdict_step)(step + 1);
-            texts = string_list_with(a, texts, verdict_text(a, &v));
-        }
+    if (verdict_against(a, own->verdicts, own->cluster_id) != NULL) {
+        return own->verdicts;
     }
-    return texts;
+    const struct verdict *v = NULL;
+    const struct verdict direct = statement_verdict(a, other, own);
+    if (other->cluster_id == own->cluster_id) {
+        v = verdict_against(a, other->verdicts, own->cluster_id);
+    } else if (statement_gives_up(a, other, own) || stands_back(a, own, other)) {
+        v = &direct;
+    }
+    return v != NULL ? string_list_with(a, own->verdicts, verdict_text(a, v)) : own->verdicts;
 }
 
 bool statement_is_stray(struct arena *a, const struct statement *own, uint64_t caller_id,

@@ -29,30 +29,20 @@ struct statement {
     const char *const *verdicts; /* as in the record */
 };
 
-/* Of several verdicts about the same two clusters, the highest step counts. */
-enum verdict_step {
-    VERDICT_REPLACED = 1,
-    VERDICT_UNDONE, /* the restoring host runs another cluster again */
-    VERDICT_FINAL,  /* a member of the successor has answered even so */
-};
-
 struct verdict {
-    uint64_t cluster_id; /* 0: whichever cluster the host runs */
-    uint64_t successor_id;
-    enum verdict_step step;
+    uint64_t cluster_id, successor_id;
     int64_t shared; /* the last revision that both have; 0: unknown */
     int64_t first;  /* the first revision that only the successor has; 0: unknown */
     const char *client_url, *peer_url; /* of a member of the successor */
-    struct verdict *next;
 };
 
 const char *const *statement_notes(struct arena *a, const char *const *roles);
 const char *statement_text(struct arena *a, const struct statement *s);
 MUST_CHECK bool statement_parse(struct arena *a, struct slice text, struct statement *out);
 
-/* Whether a restore of `x`'s cluster has given up that of `y`, and not also the reverse. */
+/* Whether a restore of `x`'s cluster has given up that of `y`, and has not been overruled by it. */
 bool statement_gives_up(struct arena *a, const struct statement *x, const struct statement *y);
-/* The first verdict that the cluster of `successor` has replaced that of `old`. */
+/* The verdict that the cluster of `successor` has replaced that of `old`. */
 struct verdict statement_verdict(struct arena *a, const struct statement *successor,
                                  const struct statement *old);
 /* The verdicts of `own` after it has heard `other`. */
@@ -64,9 +54,7 @@ bool statement_is_stray(struct arena *a, const struct statement *own, uint64_t c
                         const struct statement *caller);
 
 const char *verdict_text(struct arena *a, const struct verdict *v);
-/* Malformed ones are skipped. */
-const struct verdict *verdicts_of(struct arena *a, const char *const *texts);
-/* The verdict because of which that cluster must not serve, or NULL. */
+/* The verdict because of which that cluster must not serve, or NULL. Malformed ones are skipped. */
 const struct verdict *verdict_against(struct arena *a, const char *const *texts,
                                       uint64_t cluster_id);
 

@@ -18,6 +18,7 @@
 #include "engine/history_name.h"
 #include "tools/pintle/remote.h"
 #include "tools/pintle/state/guards.h"
+#include "tools/pintle/state/keeper.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/state/statement.h"
 
@@ -39,6 +40,7 @@ static struct {
     } others[OTHERS_MAX];
     _Atomic bool has_serving_peer; /* such a peer has been asking the others all along */
     _Atomic uint64_t caller_id;
+    const struct keeper *keeper; /* set before the first statement */
 } heard = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 struct question {
@@ -81,12 +83,11 @@ static const char *own_text(struct arena *a)
     return text;
 }
 
-/* Returns whether the statement has led to a new verdict. */
-static bool hear(struct arena *a, struct slice text)
+static void hear(struct arena *a, struct slice text)
 {
     struct statement other;
     if (!statement_parse(a, text, &other)) {
-        return false;
+        return;
     }
     uint64_t now_ms = clock_now_ms(clock_real());
     pthread_mutex_lock(&heard.lock);
@@ -109,16 +110,17 @@ static bool hear(struct arena *a, struct slice text)
         heard.has_serving_peer = true;
     }
     pthread_mutex_unlock(&heard.lock);
-    return own.verdicts != before;
+    if (own.verdicts != before) {
+        keeper_wake(heard.keeper);
+    }
 }
 
-bool succession_answer(struct http_exchange *x, const struct http_request *r)
+void succession_answer(struct http_exchange *x, const struct http_request *r)
 {
     struct arena *a = xarena_create(0);
-    bool has_news = !r->too_large && hear(a, r->body);
+    hear(a, r->too_large ? slice_str("") : r->body);
     http_respond(x, 200, "text/plain", NULL, slice_str(own_text(a)));
     arena_destroy(&a);
-    return has_news;
 }
 
 void succession_note_caller(uint64_t cluster_id)
@@ -135,7 +137,7 @@ static void *ask(void *arg)
         struct statement other;
         q->has_found_peer =
             statement_parse(a, bytes_slice(&answer), &other) && other.cluster_id == q->cluster_id;
-        (void)hear(a, bytes_slice(&answer)); /* the next round acts on it */
+        hear(a, bytes_slice(&answer));
     }
     bytes_deinit(&answer);
     arena_destroy(&a);
@@ -147,7 +149,7 @@ static bool is_asking(const struct succession *s)
 {
     bool is_open = false;
     LINKED_EACH (q, s->questions) {
-        is_open |= !q->is_done;
+        is_open |= !q->is_done && clock_now_ms(clock_real()) < q->began_ms + q->timeout_ms;
     }
     return is_open;
 }
@@ -218,12 +220,15 @@ static const char *const *find_hosts(struct round *r)
 
 /* --- faults --- */
 
-static const char *writes_of(struct arena *a, const struct verdict *v, int64_t old_revision)
+/* `member` is of the old cluster. Its peers may be further. */
+static const char *writes_of(struct arena *a, const struct verdict *v,
+                             const struct statement *member)
 {
     const char *old =
         v->shared == 0 ? "may have writes that the other lacks"
-        : old_revision <= v->shared
-            ? "has no writes that the other lacks"
+        : member->revision <= v->shared
+            ? str_printf(a, "has no writes that the other lacks, as far as %s knows",
+                         member->client_url)
             : str_printf(a, "alone has its writes after revision %" PRId64, v->shared);
     const char *new = v->first == 0 ? "since its restore"
                                     : str_printf(a, "from revision %" PRId64 " on", v->first);
@@ -232,7 +237,7 @@ static const char *writes_of(struct arena *a, const struct verdict *v, int64_t o
 }
 
 /* The fault that both sides report when one has replaced the other. */
-static void report_choice(struct round *r, const struct verdict *v, int64_t old_revision,
+static void report_choice(struct round *r, const struct verdict *v, const struct statement *old,
                           const char *kind, const char *title)
 {
     const char *fix = str_printf(
@@ -240,7 +245,7 @@ static void report_choice(struct round *r, const struct verdict *v, int64_t old_
         "%s To keep %" PRIx64 ", at %s, run " JOIN " on each host of the other. To keep %" PRIx64
         ", stop all members of both, run `sudo pintle recover` on one of its hosts, and join the "
         "others to that.",
-        writes_of(r->arena, v, old_revision), v->successor_id, v->client_url, v->cluster_id);
+        writes_of(r->arena, v, old), v->successor_id, v->client_url, v->cluster_id);
     round_report(r, (struct round_fault){kind, title, fix, v->cluster_id == r->record.cluster_id});
 }
 
@@ -251,7 +256,7 @@ static void report_other(struct round *r, const struct statement *own,
     if (statement_gives_up(a, own, other) ||
         verdict_against(a, other->verdicts, other->cluster_id) != NULL) {
         const struct verdict v = statement_verdict(a, own, other);
-        report_choice(r, &v, other->revision, "old-cluster",
+        report_choice(r, &v, other, "old-cluster",
                       str_printf(a, "Members of the replaced cluster %" PRIx64 " still run",
                                  other->cluster_id));
     } else if (own->standing == STANDING_SERVING && other->standing == STANDING_SERVING) {
@@ -259,7 +264,7 @@ static void report_other(struct round *r, const struct statement *own,
             a,
             "Neither has given the other up. %s Save a snapshot of the one that you give up, stop "
             "its members, and run " JOIN " on their hosts, with the --discard that it asks for.",
-            writes_of(a, (struct verdict[]){statement_verdict(a, other, own)}, own->revision));
+            writes_of(a, (struct verdict[]){statement_verdict(a, other, own)}, own));
         const char *title =
             str_printf(a, "The cluster %" PRIx64 " serves beside this one", other->cluster_id);
         round_report(r, (struct round_fault){"two-clusters", title, fix, false});
@@ -273,7 +278,7 @@ static void judge(struct round *r, const struct statement *own)
     const struct verdict *against = verdict_against(a, own->verdicts, own->cluster_id);
     if (against != NULL) {
         round_restrict(r, ADMIT_RESCUE);
-        report_choice(r, against, own->revision, "replaced",
+        report_choice(r, against, own, "replaced",
                       str_printf(a, "The restored cluster %" PRIx64 " has replaced this one",
                                  against->successor_id));
         return;
@@ -312,15 +317,20 @@ static void check(void *state, struct round *r)
     struct arena *a = r->arena;
     struct host_record *record = &r->record;
     const char *const *notes = statement_notes(a, r->names.roles);
+    const char *const *urls = find_hosts(r);
     bool is_first = !s->has_begun;
-    s->has_begun = true;
-    if (is_first && record->phase == PHASE_ADDED && notes != NULL && record->members != NULL &&
-        record->members->next == NULL) {
-        s->standing = STANDING_NEW;
-    }
-    while (r->is_current && s->standing != STANDING_SERVING && !heard.has_serving_peer &&
-           is_asking(s)) {
-        (void)poll(NULL, 0, WAIT_STEP_MS);
+    if (is_first) {
+        s->has_begun = true;
+        heard.keeper = r->keeper;
+        bool is_alone = record->members != NULL && record->members->next == NULL;
+        s->standing =
+            record->phase == PHASE_ADDED && notes != NULL && is_alone ? STANDING_NEW : s->standing;
+    } else if (r->is_current && s->standing != STANDING_SERVING && !heard.has_serving_peer) {
+        /* The earlier questions may have failed because the network was not up yet. */
+        ask_all(s, r, urls, true);
+        while (is_asking(s) && !heard.has_serving_peer) {
+            (void)poll(NULL, 0, WAIT_STEP_MS);
+        }
     }
 
     pthread_mutex_lock(&heard.lock);
@@ -341,7 +351,6 @@ static void check(void *state, struct round *r)
     judge(r, &own);
     pthread_mutex_unlock(&heard.lock);
 
-    const char *const *urls = find_hosts(r);
     if (is_first || r->is_running) {
         ask_all(s, r, urls, string_list_count(record->verdicts) != s->n_verdicts_told);
         s->n_verdicts_told = string_list_count(record->verdicts);

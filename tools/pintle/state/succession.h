@@ -11,9 +11,8 @@
 
 #define SUCCESSION_PATH "/pintle/statement"
 
-/* Answers a request at that path of the peer port, after keeper_start. Returns whether the member
- * has learned something that the keeper must act on. */
-bool succession_answer(struct http_exchange *x, const struct http_request *r);
+/* Answers a request at that path of the peer port, after keeper_start. */
+void succession_answer(struct http_exchange *x, const struct http_request *r);
 /* This member is alone, and the running cluster with this id lists it. 0 ends that. */
 void succession_note_caller(uint64_t cluster_id);
 

@@ -10,10 +10,16 @@
 #define METRICS_MS 5000u
 #define ROUND_MS 1500 /* after this long, each member's gauges are newer than this command */
 
+/* The new CAs alone would mean that the old ones are dropped, so the old ones come first. */
 static void note_cas(struct host *h)
 {
     const struct target cluster = ask_own_cluster(h);
-    host_check(h, ask_set_note(h, &cluster, NOTE_CA, keys_fingerprint(h->arena, &h->cas), true));
+    const char *own = keys_fingerprint(h->arena, &h->cas);
+    if (!str_in(own, notes_of(h->arena, cluster.roles, NOTE_CA))) {
+        STRINGS_EACH (print, STRINGS(keys_old_fingerprint(h->arena, &h->cas), own)) {
+            host_check(h, ask_set_note(h, &cluster, NOTE_CA, *print, true));
+        }
+    }
 }
 
 static void take_cas(struct host *h)

@@ -40,10 +40,13 @@ enum up_verdict up_decide(const struct up_facts *f)
 {
     const struct host_record *record = f->record;
     bool has_data = f->data.kind == DATA_MEMBER || f->data.kind == DATA_FOREIGN;
-    /* A store of an earlier history of this cluster also counts as the host's own. The operator has
-     * put it back to undo a restore. */
+    /* A store that the host has run before also counts as its own. The operator has put it back to
+     * undo a restore, or to undo that. */
     bool is_own = f->data.kind == DATA_MEMBER && (f->data.cluster_id == record->cluster_id ||
                                                   str_in(f->data.history, record->histories));
+    STRINGS_EACH (id, f->data.kind == DATA_MEMBER ? record->left : NULL) {
+        is_own |= strtoull(*id, NULL, 16) == f->data.cluster_id;
+    }
     switch (record->phase) {
     case PHASE_NONE:
         return decide_on_blank_host(f);

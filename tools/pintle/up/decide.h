@@ -148,6 +148,7 @@ struct old_member {
     const char *name; /* "" if it never ran, or if an earlier restore has left it behind */
     const char *url;
     bool answers;
+    bool is_foreign; /* only a snapshot that `up` did not make lists it, so it has other CAs */
     struct old_member *next;
 };
 

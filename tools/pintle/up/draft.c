@@ -113,13 +113,16 @@ static void edit(struct host *h, struct draft *d, const struct draft_edits *edit
     if (edits->is_copy) {
         replace_notes(h, d, NOTE_ANY, NULL);
     }
+    if (edits->is_recovery) {
+        replace_notes(h, d, str_printf(h->arena, NOTE_GAVE_UP "%s/", d->history), NULL);
+    }
     STRINGS_EACH (note, edits->notes) {
         add_role(h, d, "", *note);
     }
     replace_notes(
         h, d, NOTE_CA,
         STRINGS(keys_fingerprint(h->arena, &h->cas), keys_old_fingerprint(h->arena, &h->cas)));
-    replace_notes(h, d, NOTE_SETTINGS, h->shared);
+    replace_notes(h, d, NOTE_SETTINGS, notes_split(h->arena, h->shared[0]));
     replace_notes(h, d, NOTE_GONE, edits->gone);
     if (d->history != NULL && !edits->is_copy) {
         add_role(h, d, NOTE_RESTORED_FROM, d->history);

@@ -45,7 +45,10 @@ struct draft_edits {
      * had. */
     const char *const *gone;
     const char *const *notes; /* further notes to add, as the whole names of their roles */
-    bool is_copy;             /* the source's notes are deleted, and its history is not noted */
+    /* The source's history is given up only as far as `notes` say. An undone restore has given up
+     * more of it. */
+    bool is_recovery;
+    bool is_copy; /* the source's notes are deleted, and its history is not noted */
 };
 /* Turn authentication on, write the notes, and build in h->swap.next the store and log of the only
  * member of the cluster `next`. The store's revision is raised to `revision`, unless that is 0. The

@@ -52,9 +52,7 @@ void host_note_join(struct host *h, const struct target *cluster, const struct k
     const struct known_member *old = host_record_find(h->record.members, h->record.member_id);
     LINKED_EACH (holder, holders_of(h->arena, cluster->roles)) {
         if (str_eq(holder->id, old_id) ||
-            (holder->url[0] != '\0' &&
-             str_in(holder->url, STRINGS(host_url(h, OPT_ADVERTISE_CLIENT_URLS),
-                                         old != NULL ? old->client_url : NULL)))) {
+            (old != NULL && holder->url[0] != '\0' && str_eq(holder->url, old->client_url))) {
             host_check(h, ask_set_note(h, cluster, NOTE_ERASED, holder->id, true));
         }
     }
@@ -67,7 +65,8 @@ const char *const *host_holder_notes(struct host *h, const struct old_member *ol
 {
     const char *const *notes = NULL;
     LINKED_EACH (m, old) {
-        if (m->name[0] != '\0') { /* the others were left by an earlier restore, which noted them */
+        /* One without a name was left by an earlier restore, which has noted it. */
+        if (m->name[0] != '\0' && !m->is_foreign) {
             notes = string_list_with(
                 h->arena, notes,
                 str_printf(h->arena, NOTE_HOLDER "%s", new_holder(h, m->name, m->url)));

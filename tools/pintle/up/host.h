@@ -50,6 +50,8 @@ struct host {
 
     struct member_swap swap; /* holds the lock on the data directory after host_stop */
     bool has_stopped_service;
+    /* If positive, a restore listens at the client port with it, until the member takes over. */
+    int claim_fd;
 };
 
 /* --- host.c --- */

@@ -89,12 +89,22 @@ static void invite_hosts(struct host *h)
         refuse_existing(h, out);
     }
     const struct target cluster = find_cluster(h);
+    struct arena *a = h->arena;
+    const char *note = shared_newest(notes_joined(a, cluster.roles, NOTE_SETTINGS));
+    const char *const *settings = host_shared_settings(h);
+    for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
+        /* This host may not have taken the cluster's latest change yet. */
+        const char *noted = setting_in(shared_settings_of(a, note), f->name);
+        if (noted != NULL &&
+            (setting_in(settings, f->name) != NULL || !str_in(noted, STRINGS("", "false")))) {
+            settings = setting_with(a, settings, f->name, noted);
+        }
+    }
     const struct host_record invitation = {.revision = h->record.revision,
                                            .members = cluster.members,
                                            .revoked = h->record.revoked,
-                                           .settings = host_shared_settings(h),
-                                           .shared =
-                                               notes_of(h->arena, cluster.roles, NOTE_SETTINGS),
+                                           .settings = settings,
+                                           .shared = STRINGS(note),
                                            .cas = h->cas};
     const char *text = host_record_text(h->arena, &invitation);
     if (out[0] == '\0') {
@@ -128,6 +138,9 @@ static void check_application(struct host *h, const char *name, const char *out)
      * given but has no values had an empty prefix. */
     if (flag(&h->flags, OPT_PREFIX)->changed && flag(&h->flags, OPT_PREFIX)->n_list == 0) {
         host_fail(h, "--prefix is empty. To allow every key, give --role root.");
+    }
+    if (flag_yes(&h->flags, OPT_READ_ONLY) && !flag(&h->flags, OPT_PREFIX)->changed) {
+        host_fail(h, "--read-only needs --prefix");
     }
     STRINGS_EACH (file, application_files) {
         refuse_existing(h, path_join(h->arena, out, *file));

@@ -16,6 +16,7 @@
 #include "tools/pintle/own_address.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
+#include "tools/pintle/state/statement.h"
 #include "tools/pintle/up/ask.h"
 #include "tools/pintle/up/own_log.h"
 
@@ -181,11 +182,14 @@ static struct join_plan make_plan(struct host *h, const struct join *j, struct j
         facts.home = ask_home(h, j);
     } else if (plan.verdict == JOIN_LATER_WRITES) {
         facts.log = own_log_read(h, &j->data);
-        /* The position alone may settle it, which saves comparing the clocks. */
+        /* The position alone may settle it, which saves comparing the clocks. The restore's time is
+         * by the clock of one of the voters, so the latest of theirs counts. */
         uint64_t own_ms = facts.log.written_ms;
         facts.log.written_ms = 0;
-        if (join_decide(&facts).verdict == JOIN_LATER_WRITES) {
-            facts.log.written_ms = time_at(h, j->target.url, own_ms);
+        bool needs_time = join_decide(&facts).verdict == JOIN_LATER_WRITES;
+        STRINGS_EACH (url, needs_time ? j->target.voter_urls : NULL) {
+            uint64_t there_ms = time_at(h, *url, own_ms);
+            facts.log.written_ms = MAX(facts.log.written_ms, there_ms);
         }
     }
     return join_decide(&facts);
@@ -323,6 +327,20 @@ static void get_listed(struct host *h, struct join *j)
 
 /* --- changing the host --- */
 
+/* If the store that is set aside is ever put back, its members may know no address of the cluster
+ * that has given it up. */
+static void note_successor(struct host *h, const struct join *j)
+{
+    const struct known_member *leader = host_record_find(j->target.members, j->target.leader_id);
+    if (j->data.kind == DATA_MEMBER && j->data.cluster_id != j->target.cluster_id &&
+        !j->plan.leaves && leader != NULL) {
+        const struct verdict v = {j->data.cluster_id, j->target.cluster_id,
+                                  .client_url = leader->client_url, .peer_url = leader->peer_url};
+        h->record.verdicts =
+            host_record_append(h->arena, h->record.verdicts, STRINGS(verdict_text(h->arena, &v)));
+    }
+}
+
 static void write_record(struct host *h, const struct join *j)
 {
     struct host_record *record = &h->record;
@@ -333,7 +351,21 @@ static void write_record(struct host *h, const struct join *j)
     record->members = target->members;
     record->histories = string_list_with(h->arena, target->restored_from, target->history);
     record->revision = MAX(record->revision, j->invitation.revision);
-    record->revoked = host_record_append(h->arena, record->revoked, j->invitation.revoked);
+    /* The cluster that has made the invitation knows its revocations better. */
+    bool is_inviter = false;
+    LINKED_EACH (m, j->invitation.members) {
+        is_inviter |= host_record_find(target->members, m->id) != NULL;
+    }
+    record->revoked =
+        host_record_append(h->arena, record->revoked, is_inviter ? NULL : j->invitation.revoked);
+    /* The operator has chosen this cluster, which serves, over any that was said to replace it. */
+    const char *const *verdicts = NULL;
+    STRINGS_EACH (text, record->verdicts) {
+        if (verdict_against(h->arena, STRINGS(*text), target->cluster_id) == NULL) {
+            verdicts = string_list_with(h->arena, verdicts, *text);
+        }
+    }
+    record->verdicts = verdicts;
     host_write_state(h);
 }
 
@@ -387,6 +419,7 @@ void up_join_run(struct host *h)
             host_fail(h, "this host's member was removed meanwhile");
         }
         if (j.plan.sets_aside) {
+            note_successor(h, &j);
             host_check(h, swap_begin(&h->swap, &h->ec));
             host_commit_data(h, &j.data);
         }

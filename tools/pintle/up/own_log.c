@@ -28,7 +28,8 @@ static bool is_write(const struct wal_entry *entry)
               r->auth_user_add != NULL || r->auth_user_delete != NULL ||
               r->auth_user_change_password != NULL || r->auth_user_grant_role != NULL ||
               r->auth_user_revoke_role != NULL || r->auth_role_grant_permission != NULL ||
-              r->auth_role_revoke_permission != NULL ||
+              r->auth_role_revoke_permission != NULL || r->auth_enable != NULL ||
+              r->auth_disable != NULL ||
               (r->auth_role_add != NULL && !str_starts(r->auth_role_add->name, NOTE_ANY)) ||
               (r->auth_role_delete != NULL && !str_starts(r->auth_role_delete->role, NOTE_ANY));
     etcdserverpb__internal_raft_request__free_unpacked(r, NULL);

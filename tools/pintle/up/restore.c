@@ -153,11 +153,12 @@ static void carry_out(struct host *h, struct restore *r)
     struct arena *a = h->arena;
     const struct draft *d = &r->draft;
     host_stop(h);
-    restore_claim_port(h, r);
+    restore_refuse_unless_gone(h, r); /* the member that held the port has stopped only now */
     r->data = host_read_data(h);
     struct draft_edits edits = {.gone = restore_old_urls(h, r),
                                 .notes = r->is_copy ? NULL : notes_of_given_up(h, r),
-                                .is_copy = r->is_copy};
+                                .is_copy = r->is_copy,
+                                .is_recovery = r->began_ms == 0};
     const char *const *ancestors =
         notes_of(a, auth_names(engine_auth(d->engine), a).roles, NOTE_RESTORED_FROM);
 
@@ -178,7 +179,6 @@ static void carry_out(struct host *h, struct restore *r)
     h->record = next;
     host_write_state(h);
     printf("The new cluster begins at revision %" PRId64 ".\n", next.revision);
-    restore_release_port(h, r);
     host_start(h, NEXT_STEPS);
 }
 
@@ -196,6 +196,7 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
     restore_keep_access(h, r);
     const char *const *roles = auth_names(engine_auth(d->engine), h->arena).roles;
     restore_check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
+    host_follow_notes(h, notes_of(h->arena, roles, NOTE_CA));
     if (r->is_copy) {
         restore_check_copy(h, r);
     } else {
@@ -237,7 +238,11 @@ static bool prepare(struct host *h, struct restore *r)
     host_refuse_foreign_settings(h);
     r->data = host_read_data(h);
     restore_choose_cas(h, r);
-    host_choose_settings(h, h->saved == NULL ? r->invitation.settings : NULL, NULL);
+    host_choose_settings(h,
+                         h->saved == NULL
+                             ? r->invitation.settings
+                             : shared_settings_of(h->arena, shared_newest(h->record.shared)),
+                         NULL);
     host_check_settings(h);
     if (finish_interrupted(h, r)) {
         return false;
@@ -254,7 +259,7 @@ static bool prepare(struct host *h, struct restore *r)
         host_fail(h, "%s holds no store. Choose another survivor, or run `pintle restore`.",
                   h->data_dir);
     }
-    restore_add_members(h, r, h->record.members);
+    restore_add_members(h, r, r->is_copy ? NULL : h->record.members);
     restore_add_members(h, r, r->invitation.members);
     if (flag_yes(&h->flags, OPT_APPLY)) {
         /* Check this early too, before the slow work on the draft, and before this member is

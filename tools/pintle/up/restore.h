@@ -1,5 +1,6 @@
 /* restore.h - what the parts of `pintle restore` and `pintle recover` share.
  *
+ * What        A struct restore lasts for one run of either command, from its plan to the new store.
  * Callers     restore*.c.
  * Thread      main.
  * Errors      as in host.h.
@@ -14,10 +15,9 @@ struct restore {
     const char *command; /* the command and the arguments that choose its source */
     struct host_record invitation;
     bool has_invitation, has_new_cas;
+    bool is_foreign; /* the source is a snapshot that `up` did not make */
     struct local_data data;
     const char *const *peer_notes; /* of the kind NOTE_GONE_PEER, for the members in `old` */
-    bool has_claim;                /* the command listens at the client port, with claim_fd */
-    int claim_fd;
     struct draft draft;
     const char *backups; /* where the source was read from; NULL for `recover` */
     struct access backup_access, other_access; /* the two states that the plan compares */
@@ -42,12 +42,10 @@ void restore_add_members(struct host *h, struct restore *r, const struct known_m
 const char *const *restore_old_urls(struct host *h, const struct restore *r);
 void restore_print_old(struct host *h, struct restore *r);
 /* Returns the notes by which the cluster `next` tells the old ones that it has replaced them. */
-const char *const *restore_succeed(struct host *h, const struct restore *r,
-                                   struct host_record *next);
+const char *const *restore_succeed(struct host *h, struct restore *r,
+                                   const struct host_record *next);
 /* With --apply, the command listens at the host's client port from before it checks the old members
  * until its member starts. Of two commands that run at once, at least one then finds the other. */
-void restore_claim_port(struct host *h, struct restore *r);
-void restore_release_port(struct host *h, struct restore *r);
 void restore_refuse_unless_gone(struct host *h, struct restore *r);
 
 /* --- restore_newest.c --- */

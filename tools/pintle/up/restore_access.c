@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/string_list.h"
+#include "recovery/migrate/survivor.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/restore.h"
@@ -74,29 +74,38 @@ void restore_keep_access(struct host *h, struct restore *r)
     }
     const struct access memory = access_load(a, h->state_dir, &h->cas);
     const struct access newest = restore_find_newest(h, r, &backup, &memory);
-    struct access_editor e = {a, &newest, apply, &(struct edited){h, &r->draft}};
-    bool keeps_own = noted[0] == NULL || flag_yes(&h->flags, OPT_BACKUP_ACCESS);
+    struct access_editor e = {a, &newest, apply, &(struct edited){h, &r->draft}, true};
+    bool is_foreign = r->is_foreign = noted[0] == NULL;
+    bool overrules = is_foreign || flag_yes(&h->flags, OPT_BACKUP_ACCESS);
+    /* After the restore of a foreign snapshot, the newest users are those of another cluster. */
+    bool goes_back = !overrules && access_has_further(a, &newest, &backup, NOTE_FOREIGN);
     draft_open_access(h, &r->draft, newest.revision + AUTH_REVISION_MARGIN);
     if (newest.order > 0) {
-        become(h, r, &e, keeps_own ? FACT_OF_NOTE : "");
+        become(h, r, &e, overrules || goes_back ? FACT_OF_NOTE : "");
     }
-    uint64_t settled = newest.order;
-    if (keeps_own) {
-        /* This overrules what any host has seen until now, also one that knows more than this. */
-        int64_t now_us = (int64_t)(clock_wall_ns(clock_real()) / 1000u);
-        settled = (uint64_t)restore_revision((int64_t)newest.order, now_us);
-        r->other_access = noted[0] != NULL ? newest : backup;
-    } else {
-        /* The newest state may be of a restore on a host that knew less than this one. */
-        e.wanted = &memory;
-        STRINGS_EACH (fact, access_revived(a, &memory, &newest)) {
-            access_withdraw(&e, *fact);
-        }
-        revoke_invited(h, r, &e);
-        r->other_access = read_draft(h, r);
+    if (overrules) {
+        access_grant(&e, str_printf(a, "role %s%" PRIx64, is_foreign ? NOTE_FOREIGN : NOTE_CHOSEN,
+                                    survivor_random_id()));
+        r->other_access = is_foreign ? backup : newest;
+        return;
     }
-    access_withdraw(&e, str_printf(a, "role " NOTE_ACCESS "%" PRIu64, newest.settled));
-    access_grant(&e, str_printf(a, "role " NOTE_ACCESS "%" PRIu64, settled));
+    if (goes_back) {
+        e.wanted = &backup;
+        become(h, r, &e, "role " NOTE_ACCESS);
+    }
+    if (e.wanted->history != 0) {
+        access_grant(&e, access_settle(a, e.wanted->history, NULL, e.wanted->order));
+    }
+    /* The newest state may be of a restore on a host that knew less than this one. */
+    struct access draft = read_draft(h, r);
+    draft.order = 0;
+    e.wanted = &memory;
+    e.replaces_users = false;
+    STRINGS_EACH (line, access_revived(a, &memory, &draft)) {
+        access_withdraw(&e, access_fact_in(*line));
+    }
+    revoke_invited(h, r, &e);
+    r->other_access = read_draft(h, r);
 }
 
 /* Prints what `access` has beyond `other`. A password is shown only if its user is in both. */

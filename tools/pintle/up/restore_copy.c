@@ -3,11 +3,7 @@
 
 const char *restore_begin_copy(struct host *h, struct restore *r)
 {
-    const char *prefix = str_printf(h->arena, "%s=", OPT_SNAPSHOT_URL->name);
-    const char *bucket = "";
-    STRINGS_EACH (setting, r->invitation.settings) {
-        bucket = str_starts(*setting, prefix) ? *setting + strlen(prefix) : bucket;
-    }
+    const char *bucket = str_or(setting_in(r->invitation.settings, OPT_SNAPSHOT_URL->name), "");
     r->invitation = (struct host_record){0};
     r->has_invitation = false;
     if (h->flags.n_args == 0 && bucket[0] == '\0') {

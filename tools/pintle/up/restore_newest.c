@@ -156,8 +156,10 @@ struct access restore_find_newest(struct host *h, const struct restore *r,
                                   string_list_with(a, h->cas.former, keys_fingerprint(a, &h->cas))),
         .scratch = path_join(a, r->draft.scratch, "newest"),
         .log = log_create(STDERR_FILENO, LOG_ERROR, LOG_CONSOLE, clock_real())};
+    struct access remembered = *memory;
+    remembered.order = access_rank(memory);
+    consider(&s, remembered);
     consider(&s, noted[0] != NULL ? *backup : (struct access){.revision = backup->revision});
-    consider(&s, *memory);
     if (r->data.kind == DATA_MEMBER) {
         struct member_dirs dirs;
         struct store_file file = {0};

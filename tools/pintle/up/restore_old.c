@@ -1,6 +1,5 @@
 /* restore_old.c - the members of the cluster that a restore replaces; see restore.h. */
 #include <inttypes.h>
-#include <unistd.h>
 
 #include "base/linked.h"
 #include "base/string_list.h"
@@ -18,7 +17,7 @@ void restore_add_old(struct host *h, struct restore *r, const char *name, const 
     }
     if (*link == NULL && url[0] != '\0' && !str_eq(url, host_url(h, OPT_ADVERTISE_CLIENT_URLS))) {
         *link = xarena_alloc(h->arena, sizeof(**link));
-        **link = (struct old_member){.name = name, .url = url};
+        **link = (struct old_member){.name = name, .url = url, .is_foreign = r->is_foreign};
     }
 }
 
@@ -58,7 +57,7 @@ static const struct verdict *add_successor(struct host *h, struct restore *r)
     uint64_t id = r->data.kind == DATA_MEMBER ? r->data.cluster_id : h->record.cluster_id;
     const struct verdict *v = r->is_copy ? NULL : verdict_against(h->arena, h->record.verdicts, id);
     if (v != NULL) {
-        add_member(h, r, "", v->client_url, v->peer_url);
+        add_member(h, r, v->client_url, v->client_url, v->peer_url);
     }
     return v;
 }
@@ -72,11 +71,14 @@ void restore_print_old(struct host *h, struct restore *r)
                v->successor_id, v->client_url);
     }
     const char *urls = str_join(h->arena, restore_old_urls(h, r), ", ");
-    if (r->old != NULL && r->has_new_cas) {
-        printf(
-            "  Warning: the old members have other CAs, and cannot be told of this. If a majority "
-            "of them returns, it serves the old data. `pintlectl status` keeps asking: %s\n",
-            urls);
+    bool have_other_cas = r->has_new_cas;
+    LINKED_EACH (m, r->old) {
+        have_other_cas |= m->is_foreign;
+    }
+    if (r->old != NULL && have_other_cas) {
+        printf("  Warning: old members with other CAs cannot be told of this. If a majority "
+               "of them returns, it serves the old data. `pintlectl status` keeps asking: %s\n",
+               urls);
     } else if (r->old != NULL) {
         printf(
             "  The old members refuse clients once they reach this cluster, even a majority that "
@@ -85,8 +87,8 @@ void restore_print_old(struct host *h, struct restore *r)
     }
 }
 
-const char *const *restore_succeed(struct host *h, const struct restore *r,
-                                   struct host_record *next)
+const char *const *restore_succeed(struct host *h, struct restore *r,
+                                   const struct host_record *next)
 {
     struct arena *a = h->arena;
     if (r->is_copy) {
@@ -100,32 +102,15 @@ const char *const *restore_succeed(struct host *h, const struct restore *r,
             notes = string_list_with(a, notes, str_printf(a, NOTE_REPLACED "%" PRIx64, own_ids[i]));
         }
     }
-    LINKED_EACH (v, verdicts_of(a, h->record.verdicts)) {
-        notes =
-            string_list_with(a, notes, str_printf(a, NOTE_REPLACED "%" PRIx64, v->successor_id));
+    const char *const *ids = h->record.left;
+    const struct verdict *v = add_successor(h, r);
+    if (v != NULL) {
+        ids = string_list_with(a, ids, str_printf(a, "%" PRIx64, v->successor_id));
     }
-    /* This verdict takes effect only if the host runs another cluster again, as when the operator
-     * puts the earlier store back. The record must have it before the stores are swapped. */
-    const struct verdict undone = {0, next->cluster_id, VERDICT_UNDONE, .client_url = "-",
-                                   .peer_url = "-"};
-    h->record.verdicts = next->verdicts =
-        host_record_append(a, h->record.verdicts, STRINGS(verdict_text(a, &undone)));
+    STRINGS_EACH (id, ids) {
+        notes = string_list_with(a, notes, str_printf(a, NOTE_REPLACED "%s", *id));
+    }
     return notes;
-}
-
-void restore_claim_port(struct host *h, struct restore *r)
-{
-    if (!r->has_claim && flag_yes(&h->flags, OPT_APPLY)) {
-        r->claim_fd = own_address_listen(host_url(h, OPT_LISTEN_CLIENT_URLS));
-        r->has_claim = r->claim_fd >= 0; /* otherwise this host's member still listens there */
-    }
-}
-
-void restore_release_port(struct host *h, struct restore *r)
-{
-    if (r->has_claim && h->is_service) { /* in the foreground, exec closes it */
-        (void)close(r->claim_fd);
-    }
 }
 
 /* Fails unless all old members are known to be stopped, because they could go on serving the old
@@ -135,7 +120,10 @@ void restore_release_port(struct host *h, struct restore *r)
  * listener does not share this cluster's CAs. */
 void restore_refuse_unless_gone(struct host *h, struct restore *r)
 {
-    restore_claim_port(h, r);
+    if (h->claim_fd <= 0 && flag_yes(&h->flags, OPT_APPLY)) {
+        /* This fails while the host's member still listens there, which serves the same end. */
+        h->claim_fd = own_address_listen(host_url(h, OPT_LISTEN_CLIENT_URLS));
+    }
     (void)add_successor(h, r);
     const char *const *gone = flag(&h->flags, OPT_GONE)->list;
     const bool *listens = ask_who_listens(h, restore_old_urls(h, r));

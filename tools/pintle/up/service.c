@@ -1,4 +1,5 @@
 /* service.c - stopping and starting the member, with systemd or without; see host.h. */
+#include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -11,6 +12,7 @@
 #include "base/linked.h"
 #include "base/shell_word.h"
 #include "base/string_list.h"
+#include "tools/pintle/own_address.h"
 #include "tools/pintle/up/ask.h"
 
 #define UNIT_FILE "/etc/systemd/system/" HOST_UNIT
@@ -111,9 +113,18 @@ void host_stop(struct host *h)
     host_check(h, host_record_load(h->arena, h->state_dir, &h->record, &h->ec));
 }
 
+static void release_claim(struct host *h)
+{
+    if (h->claim_fd > 0) {
+        (void)close(h->claim_fd);
+    }
+    h->claim_fd = 0;
+}
+
 void host_resume(struct host *h)
 {
     swap_close(&h->swap);
+    release_claim(h);
     if (h->has_stopped_service) {
         h->has_stopped_service = false;
         /* A failure is not reported, so as not to hide the command's own result. */
@@ -212,8 +223,12 @@ static _Noreturn void become_server(struct host *h, const char *next_steps)
            next_steps);
     (void)fflush(stdout);
     char room[PATH_MAX];
-    const char **variables =
+    const char *const *variables =
         string_list_concat(h->arena, host_variables(h), (const char *const *)environ);
+    if (h->claim_fd > 0 && fcntl(h->claim_fd, F_SETFD, 0) == 0) {
+        variables = string_list_with(h->arena, variables,
+                                     str_printf(h->arena, OWN_ADDRESS_CLAIM "=%d", h->claim_fd));
+    }
     execve(task_own_program(room), (char **)(uintptr_t)STRINGS(h->program),
            (char **)(uintptr_t)variables);
     host_fail(h, "%s", file_error(h->arena, "run", room));
@@ -234,7 +249,13 @@ void host_start(struct host *h, const char *next_steps)
         become_server(h, next_steps);
     }
     systemctl_forget_failures(h->arena, NULL, HOST_UNIT);
-    systemctl(h, STRINGS("systemctl", "enable", "--now", "--no-block", HOST_UNIT));
+    if (h->claim_fd > 0) { /* enabling is slow, and the port should be free only for a moment */
+        systemctl(h, STRINGS("systemctl", "enable", HOST_UNIT));
+        release_claim(h);
+        systemctl(h, STRINGS("systemctl", "start", "--no-block", HOST_UNIT));
+    } else {
+        systemctl(h, STRINGS("systemctl", "enable", "--now", "--no-block", HOST_UNIT));
+    }
     report_role(h, host_url(h, OPT_ADVERTISE_CLIENT_URLS));
     host_forget_restore(h);
     (void)fputs(next_steps, stdout);

@@ -59,7 +59,7 @@ static void share(struct host *h, const char *note, const char *const *settings)
 /* --- up --- */
 
 struct survey {
-    int64_t size_bytes; /* of the largest store */
+    int64_t size_bytes, quota_bytes; /* the largest of any member */
     const char *voter_url;
     const char *const *notes;
 };
@@ -76,6 +76,7 @@ static struct survey survey_members(struct host *h)
          m++) {
         if (m->status != NULL && m->status->header->cluster_id == h->record.cluster_id) {
             s.size_bytes = MAX(s.size_bytes, m->status->dbsize);
+            s.quota_bytes = MAX(s.quota_bytes, quota_of_flag(m->status->dbsizequota));
             url = m->status->leader != 0 && !m->status->islearner ? m->url : url;
         }
     }
@@ -86,7 +87,7 @@ static struct survey survey_members(struct host *h)
         for (size_t i = 0; i < list->n_roles; i++) {
             roles[i] = list->roles[i];
         }
-        s.notes = notes_of(h->arena, roles, NOTE_SETTINGS);
+        s.notes = notes_joined(h->arena, roles, NOTE_SETTINGS);
         s.voter_url = url;
     }
     h->ec = (struct err_ctx){{0}};
@@ -119,8 +120,8 @@ const char *host_choose_shared(struct host *h, bool founds)
     if (next_bytes != former_bytes) {
         check_quota(h, next_bytes, INT64_MAX, s.size_bytes);
     }
-    check_quota(h, own_quota(h), note != NULL ? MAX(former_bytes, quota_in(h->saved)) : 0,
-                s.size_bytes);
+    int64_t held_bytes = MAX(MAX(former_bytes, quota_in(h->saved)), s.quota_bytes);
+    check_quota(h, own_quota(h), note != NULL ? held_bytes : 0, s.size_bytes);
     return h->shared[0] != NULL && !str_in(h->shared[0], s.notes) ? s.voter_url : NULL;
 }
 
@@ -132,13 +133,28 @@ const char *const *host_take_shared(struct host *h, const struct target *cluster
     struct arena *a = h->arena;
     const char *noted =
         shared_choose(cluster->cluster_id == h->record.cluster_id ? h->record.shared : NULL,
-                      notes_of(a, cluster->roles, NOTE_SETTINGS));
+                      notes_joined(a, cluster->roles, NOTE_SETTINGS));
     h->shared = string_list_with(a, NULL, noted);
-    STRINGS_EACH (offer, notes_of(a, cluster->roles, NOTE_SETTINGS_OF)) {
-        noted = h->shared[0] == NULL && strtoull(*offer, NULL, 16) == cluster->leader_id ? *offer
-                                                                                         : noted;
+    if (noted == NULL) { /* a cluster of 0.7 tells only its quota */
+        const Etcdserverpb__StatusResponse *status = ask_each(h, STRINGS(cluster->url))->status;
+        return status == NULL ? invitation->settings
+                              : setting_with(a, invitation->settings, OPT_QUOTA_BACKEND_BYTES->name,
+                                             str_printf(a, "%" PRId64, status->dbsizequota));
     }
-    return noted != NULL ? shared_settings_of(a, noted) : invitation->settings;
+    /* A script's flags can be as stale as its invitation. */
+    for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
+        struct flag_value *given =
+            &h->flags.values[flag_by_name(&h->flags, f->name) - h->flags.values];
+        if (given->changed &&
+            !str_eq(shared_saved_form(f, shared_flag_text(a, f, given)),
+                    str_or(setting_in(shared_settings_of(a, noted), f->name), ""))) {
+            printf("A join takes --%s from the cluster. To change it there, give it to `pintle up` "
+                   "afterwards.\n",
+                   f->name);
+        }
+        given->changed = false;
+    }
+    return shared_settings_of(a, noted);
 }
 
 void host_check_joining_quota(struct host *h, const struct target *cluster)
@@ -156,7 +172,7 @@ void restore_choose_shared(struct host *h, const struct restore *r)
     struct arena *a = h->arena;
     const char *const *notes = string_list_concat(
         a, r->invitation.shared,
-        notes_of(a, auth_names(engine_auth(r->draft.engine), a).roles, NOTE_SETTINGS));
+        notes_joined(a, auth_names(engine_auth(r->draft.engine), a).roles, NOTE_SETTINGS));
     bool is_own =
         h->record.shared != NULL && keys_compare(a, &h->record.cas, &h->cas) != KEYS_UNRELATED;
     const char *note = shared_choose(is_own ? h->record.shared : NULL, notes);

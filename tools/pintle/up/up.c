@@ -141,11 +141,12 @@ static void start(struct host *h, const char *voter_url)
         const struct target cluster = ask_own_cluster(h);
         host_announce_address(h, &cluster, h->record.member_id);
     }
-    if (voter_url != NULL) {
-        /* The next host's command then finds the note at once. After a failure, this member adds it
-         * from its record. */
-        (void)!ask_set_note(h, &(struct target){.url = voter_url}, NOTE_SETTINGS, h->shared[0],
-                            true);
+    /* The next host's command then finds the note at once. After a failure, this member adds it from
+     * its record. */
+    STRINGS_EACH (part, voter_url != NULL ? notes_split(h->arena, h->shared[0]) : NULL) {
+        if (ask_set_note(h, &(struct target){.url = voter_url}, NOTE_SETTINGS, *part, true) != OK) {
+            break;
+        }
     }
     if (host_has_changes(h)) {
         host_stop(h);

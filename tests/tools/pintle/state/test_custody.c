@@ -53,9 +53,9 @@ static void the_notes_decide_about_the_old_cas_and_their_holders(void **state)
             holders_is_at_large(a, read, roles, &record) != rows[i].is_at_large) {
             fail_msg("%s", rows[i].claim);
         }
+        /* Another machine may have taken its address. */
         record.members = host_record_member(a, 2, "a", "", written.url);
-        assert_false(holders_is_at_large(a, read, roles, &record));
-        record.members = NULL;
+        assert_int_equal(holders_is_at_large(a, read, roles, &record), rows[i].is_at_large);
         roles[3] = NOTE_ERASED "1f";
         assert_false(holders_is_at_large(a, read, roles, &record));
     }

@@ -3,9 +3,12 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
+#include "base/string_list.h"
+#include "tools/pintle/state/notes.h"
 #include "tools/pintle/state/shared.h"
 
 #define SMALL "quota-backend-bytes=1"
@@ -69,6 +72,24 @@ static void members_agree_only_if_all_have_told(void **state)
     }
 }
 
+static void a_long_note_counts_only_when_it_is_whole(void **state)
+{
+    struct arena *a = *state;
+    const char *const *values = STRINGS(str_printf(a, "2/%0700d", 1), str_printf(a, "2/%0700d", 2));
+    const char **roles =
+        string_list_concat(a, notes_split(a, values[0]), notes_split(a, values[1]));
+    size_t n = string_list_count(roles);
+    qsort(roles, n, sizeof(*roles), string_list_order);
+    const char *const *joined = notes_joined(a, roles, "");
+    assert_int_equal(string_list_count(joined), 2);
+    assert_true(str_in(values[0], joined) && str_in(values[1], joined));
+    for (size_t lost = 0; lost < n; lost++) {
+        const char **rest = string_list_concat(a, roles, NULL);
+        memmove(rest + lost, rest + lost + 1, (n - lost) * sizeof(*rest));
+        assert_int_equal(string_list_count(notes_joined(a, rest, "")), 1);
+    }
+}
+
 static void only_a_smaller_quota_must_fit(void **state)
 {
     (void)state;
@@ -84,6 +105,7 @@ int main(void)
         cmocka_unit_test(the_newest_note_holds),
         cmocka_unit_test_prestate(a_change_makes_the_next_note, a),
         cmocka_unit_test_prestate(members_agree_only_if_all_have_told, a),
+        cmocka_unit_test_prestate(a_long_note_counts_only_when_it_is_whole, a),
         cmocka_unit_test(only_a_smaller_quota_must_fit),
     };
     int failures = cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,7 +16,8 @@
 #define SERVING(id) MEMBER(id, "2")
 #define REPLACED(id) "pintle/replaced/" id "\n"
 #define RESTORED_FROM(id) "pintle/restored-from/00000000000000" id "2\n"
-#define VERDICT(old, successor, step) "verdict " old " " successor " " step " 0 0 - -\n"
+#define VERDICT(old, successor) "verdict " old " " successor " 0 0 - -\n"
+#define CALLS_IT_GONE(began) "pintle/began/" began "\npintle/gone/https://c\n"
 
 static struct statement parsed(struct arena *a, const char *text)
 {
@@ -45,17 +46,20 @@ static void test_what_a_member_concludes(void **state)
         {"the lower of two new ones", NEW("b"), NEW("c"), 0xc},
         {"the higher of two new ones", NEW("c"), NEW("b"), 0},
         {"new, beside one without a quorum", NEW("b"), STARTING("c"), 0},
-        {"new, beside a replaced one", NEW("b"), SERVING("c") VERDICT("c", "b", "1"), 0},
-        {"a peer's verdict", SERVING("a"), SERVING("a") VERDICT("a", "b", "1"), 0xb},
-        {"a peer's past", SERVING("b"), SERVING("b") VERDICT("a", "c", "1"), 0},
-        {"a stranger's verdict", SERVING("a"), SERVING("c") VERDICT("a", "b", "1"), 0},
-        {"undone", SERVING("a") VERDICT("a", "b", "1"), SERVING("a") VERDICT("0", "b", "2"), 0},
-        {"a peer that missed that", SERVING("a") VERDICT("0", "b", "2"),
-         SERVING("a") VERDICT("a", "b", "1"), 0},
-        {"undone, but it runs", SERVING("a") VERDICT("0", "b", "2"), SERVING("b") REPLACED("a"),
-         0xb},
-        {"another restore is undone", SERVING("a") VERDICT("a", "c", "1"),
-         SERVING("a") VERDICT("0", "b", "2"), 0xc},
+        {"new, beside a replaced one", NEW("b"), SERVING("c") VERDICT("c", "b"), 0},
+        {"a peer's verdict", SERVING("a"), SERVING("a") VERDICT("a", "b"), 0xb},
+        {"a peer's past", SERVING("b"), SERVING("b") VERDICT("a", "c"), 0},
+        {"a stranger's verdict", SERVING("a"), SERVING("c") VERDICT("a", "b"), 0},
+        {"a later restore has called its host gone", SERVING("a") CALLS_IT_GONE("5"),
+         SERVING("b") CALLS_IT_GONE("6"), 0xb},
+        {"a member that joins knows no restore yet", STARTING("a"), SERVING("b") CALLS_IT_GONE("6"),
+         0},
+        {"an earlier one", SERVING("b") CALLS_IT_GONE("6"), SERVING("a") CALLS_IT_GONE("5"), 0},
+        {"a later one that has never served", SERVING("a") CALLS_IT_GONE("5"),
+         NEW("b") CALLS_IT_GONE("6"), 0},
+        {"that one stands back", NEW("b") CALLS_IT_GONE("6"), SERVING("a") CALLS_IT_GONE("5"), 0xa},
+        {"a later one that has stood back", SERVING("a") CALLS_IT_GONE("5"),
+         SERVING("b") CALLS_IT_GONE("6") VERDICT("b", "a"), 0},
     };
     struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

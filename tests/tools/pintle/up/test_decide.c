@@ -319,9 +319,9 @@ static void a_restore_needs_each_old_member_silent_and_named(void **state)
     };
     struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct old_member old[] = {{"b", "https://b", rows[i].b_answers, &old[1]},
-                                   {"", "https://old", rows[i].nameless_answers, &old[2]},
-                                   {"c", "https://c", false, NULL}};
+        struct old_member old[] = {{"b", "https://b", rows[i].b_answers, false, &old[1]},
+                                   {"", "https://old", rows[i].nameless_answers, false, &old[2]},
+                                   {"c", "https://c", false, false, NULL}};
         const struct restore_obstacles found =
             restore_obstacles_of(a, old, str_split(a, rows[i].gone, ','));
         if (!str_eq(str_join(a, found.answering, ","), rows[i].answering) ||
