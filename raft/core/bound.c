@@ -88,6 +88,11 @@ enum err raft_receive_bound(struct raft *r, const struct raft_message *m)
     if (r->role != RAFT_LEADER || m->term != r->term) {
         return OK;
     }
+    /* Such a sender has followed another leader of this term. Its entry would get an index at which
+     * the search for a copy does not look. */
+    if (m->index > raft_log_last(&r->log)) {
+        return OK;
+    }
     if (!m->reject && m->index >= r->resent_index) {
         return raft_lead_proposal(r, m);
     }

@@ -174,6 +174,7 @@ static void a_bound_proposal_enters_the_log_once_and_only_in_its_term(void **sta
     const struct raft_message first = {.index = 5}, again = {.index = 5, .reject = true};
     offer(&f, (struct raft_message){.term = TERM}, "x", "");
     offer(&f, (struct raft_message){.term = TERM + 2}, "x", "");
+    offer(&f, (struct raft_message){.index = 6}, "x", ""); /* its sender has forked */
     offer(&f, first, "da", "da");
     offer(&f, again, "dcba", "cb");
     offer(&f, first, "cbe", "e"); /* the second copy has overtaken the first */
