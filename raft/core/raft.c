@@ -630,18 +630,29 @@ void raft_leave_joint(struct raft *r)
     bytes_deinit(&text);
 }
 
+/* Whether applying up to `index` takes in a snapshot or a change of the configuration. A caller may
+ * have applied a later change already, and report that only afterwards. */
+static bool reaches_change(const struct raft *r, uint64_t index)
+{
+    bool reaches = r->log.applied < r->log.base_index;
+    for (uint64_t i = r->log.applied + 1; !reaches && i <= index; i++) {
+        reaches = raft_log_at(&r->log, i)->type != RAFT_ENTRY_NORMAL;
+    }
+    return reaches;
+}
+
 void raft_applied(struct raft *r, uint64_t index)
 {
     ASSERT(index <= r->log.committed);
     bool held_commits =
         r->config.detects_loss && r->role == RAFT_LEADER && r->pending_conf_index > r->log.applied;
     uint64_t applied = index > r->log.applied ? index : r->log.applied;
-    raft_log_applied_to(&r->log, applied);
-    uint64_t payload = raft_log_retire(&r->log, applied);
-    if (r->applied_conf_stale) {
+    if (r->applied_conf_stale && reaches_change(r, index)) {
         r->applied_conf = r->tracker.conf;
         r->applied_conf_stale = false;
     }
+    raft_log_applied_to(&r->log, applied);
+    uint64_t payload = raft_log_retire(&r->log, applied);
     raft_leave_joint(r);
     r->uncommitted_bytes -= payload < r->uncommitted_bytes ? payload : r->uncommitted_bytes;
     if (held_commits && raft_maybe_commit(r)) {
