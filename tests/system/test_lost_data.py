@@ -190,11 +190,10 @@ class LostData(Case):
         """Other programs ask nobody for positions, so a reachable holder does not stop them."""
         for member in others:
             damage.take_copy(member)
+        holder.cluster.wait_whole()
+        Holders.roll_back(self, others)
         holder.stop()
         holder.start("--election-timeout=50000")  # so that it does not win the election itself
-        holder.cluster.wait_whole()
-        holder.cluster.move_leader(others[0])
-        Holders.roll_back(self, others)
         for member in others:
             member.start()
         with self.assertRaises(WrongAnswer):
