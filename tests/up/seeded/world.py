@@ -27,6 +27,7 @@ STEPS = {"up": (180, 180), "join": (110, 220), "replace": (110, 260), "heal": (9
 # A command may fail with these while the cluster recovers from a fault. It is then repeated.
 PASSING_ERRORS = re.compile(
     r"^Error: (no member with a quorum answers|cannot add this host|cannot replace "
+    r"|the cluster has not confirmed a change"
     r"|etcdserver: (request timed out|leader changed|no leader)|timed out|deadline exceeded)", re.M)
 PLAN = re.compile(r"Restore revision (\d+) of history (\w+),")
 DISCARD = re.compile(r"^Error: .*--discard (\w+)", re.M | re.S)

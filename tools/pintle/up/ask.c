@@ -357,6 +357,7 @@ enum err ask_set_note(struct host *h, const struct target *target, const char *k
     if (str_in(add.name, target->roles) == is_wanted) {
         return OK;
     }
-    return is_wanted ? ask_call(h, target->url, "Auth/RoleAdd", &add.base, NULL, NULL)
-                     : ask_call(h, target->url, "Auth/RoleDelete", &drop.base, NULL, NULL);
+    enum err e = is_wanted ? ask_call(h, target->url, "Auth/RoleAdd", &add.base, NULL, NULL)
+                           : ask_call(h, target->url, "Auth/RoleDelete", &drop.base, NULL, NULL);
+    return err_wrap(&h->ec, e, "the cluster has not confirmed a change, so repeat this command");
 }
