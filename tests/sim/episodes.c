@@ -357,7 +357,9 @@ static void forget_a_vote(struct sim *s)
 static bool has_logged_change(const struct node *n, uint64_t after)
 {
     bool has = false;
-    for (uint64_t i = after + 1; i <= raft_log_last(&n->m->raft->log); i++) {
+    uint64_t base = n->m->raft->log.base_index; /* a snapshot may have moved it beyond `after` */
+    for (uint64_t i = (after > base ? after : base) + 1; i <= raft_log_last(&n->m->raft->log);
+         i++) {
         has = has || raft_log_at(&n->m->raft->log, i)->type != RAFT_ENTRY_NORMAL;
     }
     return has;
