@@ -3,7 +3,7 @@
 #include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/notes.h"
 
-/* Only the member that has raised this alarm clears it, so it would stop all writes for good. The
+/* Only the member that has raised this alarm clears it, so it would block all later writes. The
  * leader disarms it with the same entry as `alarm disarm`, which every release applies alike. A
  * CORRUPT alarm stays, because a removal does not prove that the right member was blamed. */
 static void check(void *state, struct round *r)

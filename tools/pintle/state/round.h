@@ -73,7 +73,7 @@ void round_export(struct round *r, const char *name, const char *help, const cha
 void round_report(struct round *r, struct round_fault fault);
 
 /* Applies a change of the users or roles through the log, as the user root, and waits for it. After
- * an error the change may still take effect, so a guard decides anew in the next round. */
+ * an error the change may still take effect, so a guard decides again in the next round. */
 MUST_CHECK enum err round_apply(struct round *r, Etcdserverpb__InternalRaftRequest request);
 /* Adds the note (notes.h) if `is_wanted`, and otherwise deletes it. Nothing is proposed if r->names
  * shows that there is nothing to do. */

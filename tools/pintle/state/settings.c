@@ -38,7 +38,7 @@ static void read_running(struct running *s, const struct round *r)
     }
 }
 
-/* A failure is ignored, because the next round decides anew. Without a leader, the proposal would
+/* A failure is ignored, because the next round decides again. Without a leader, the proposal would
  * only hold the round up. */
 static void set_note(struct round *r, const char *kind, const char *text, bool is_wanted)
 {
