@@ -7,15 +7,12 @@ import subprocess
 import unittest
 
 import log_damage
-from fault_cluster import FAST, PINTLE, Cluster, b64
+from fault_cluster import FAST, Cluster, b64
 from store_damage import (EAGER, PAGE, PROGRAMS, alter, alter_row, commit, delete, diverge, fill,
                           flip_at, flip_in_value, halve, metric, store, wait_said, wait_scrubbed,
                           while_stopped)
 
-import releases  # fault_cluster has put it on the path
-
 COMPARING = (*FAST, "--digest-interval=200ms")
-ETCD = PROGRAMS.parent / "oracle/etcd-go"
 CONFIRMED = "a majority has confirmed the state at"
 REBUILT = "the store is rebuilt"
 
@@ -331,7 +328,7 @@ class Divergence(Case):
             self.assertEqual(connection.getresponse().status, status, path)
 
 
-class LeasesAndUsers(Case):
+class Tables(Case):
     LEASE = (7).to_bytes(8, "big")
 
     def fill_tables(self):
@@ -358,6 +355,8 @@ class LeasesAndUsers(Case):
         for member in self.cluster.members:
             self.assertNotRegex(member.said(), "found another digest|found other leases|diverged")
 
+
+class LeasesAndUsers(Tables):
     def test_a_member_with_another_lease_user_role_or_switch_is_resynced(self):
         victim, *others = self.start(3)
         self.fill_tables()
@@ -410,46 +409,6 @@ class LeasesAndUsers(Case):
         self.cluster.wait_whole()
         self.assertEqual(odd.call("lease/grant", ID=8, TTL=60)["TTL"], "75")
         self.wait_compared(members)
-        self.assert_nobody_differed()
-
-    def test_a_rolling_upgrade_finds_no_difference(self):
-        self.cluster = self.enterContext(Cluster(3, COMPARING, releases.program("pintle")))
-        self.cluster.start()
-        self.fill_tables()
-        for number, member in enumerate(self.cluster.members, 10):
-            member.stop()
-            self.assert_nobody_differed()
-            member.program = PINTLE
-            member.start()
-            self.cluster.wait_whole()
-            member.call("lease/grant", ID=number, TTL=600)
-            member.call("auth/role/add", name=member.name)
-            self.wait_compared(self.cluster.members)
-        self.assert_nobody_differed()
-
-    def test_a_takeover_from_etcd_finds_no_difference(self):
-        if not ETCD.exists():
-            self.skipTest("etcd is not built; run tools/setup-upstream")
-        self.cluster = self.enterContext(Cluster(3, ("--election-timeout=1000",), str(ETCD)))
-        self.cluster.start()
-        self.fill_tables()
-        self.cluster.flags = COMPARING
-        for number, member in enumerate(self.cluster.members, 10):
-            member.stop()
-            member.program = PINTLE
-            member.start()
-            self.cluster.wait_whole()
-            member.call("lease/grant", ID=number, TTL=600)
-            member.call("auth/user/changepw", name="app", password=member.name)
-            # etcd lists this range once more each time, because the role has its first key too.
-            member.call("auth/role/grant", name="app",
-                        perm={"key": b64("a"), "range_end": b64("b")})
-        for member in self.cluster.members:
-            self.assert_nobody_differed()
-            member.stop()  # or it would take the others for etcd for a minute more
-            member.start()
-            self.cluster.wait_whole()
-        self.wait_compared(self.cluster.members)
         self.assert_nobody_differed()
 
 
