@@ -152,7 +152,7 @@ static void look(struct claim_watch *w)
     if (w->n_rounds % CLUSTER_PAUSE_ROUNDS == 0) {
         report_other_cluster(w, find_other_cluster(w, apart, n == 1));
     }
-    succession_note_caller(n == 1 ? w->other_cluster_id : 0);
+    succession_note_caller(keeper_succession(s->keeper), n == 1 ? w->other_cluster_id : 0);
     w->n_rounds++;
     if (s->config.members_move) {
         look_for_peers(w);

@@ -178,7 +178,7 @@ static void on_peer_request(void *arg, struct http_exchange *x, const struct htt
     if (s->keeper == NULL || strcmp(r->path, SUCCESSION_PATH) != 0) {
         other.handle(other.arg, x, r);
     } else {
-        succession_answer(x, r);
+        succession_answer(keeper_succession(s->keeper), x, r);
     }
 }
 

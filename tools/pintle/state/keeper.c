@@ -414,6 +414,16 @@ bool keeper_serves(struct keeper *k)
     return k == NULL || k->has_decided;
 }
 
+struct succession *keeper_succession(const struct keeper *k)
+{
+    for (size_t i = 0; k != NULL && i < ARRAY_LEN(guards); i++) {
+        if (guards[i] == &guard_succession) {
+            return k->states[i];
+        }
+    }
+    return NULL;
+}
+
 enum admission keeper_admits(const struct keeper *k)
 {
     return k != NULL ? k->admits : ADMIT_ALL;

@@ -31,19 +31,8 @@
 #define OTHERS_MAX 8u /* further clusters are judged, but not reported */
 #define JOIN "`ssh MEMBER sudo pintle invite | sudo pintle up --join -`"
 
-static struct {
-    pthread_mutex_t lock; /* guards the next two */
-    char *own;            /* owned: this member's statement, with the newest verdicts */
-    struct other {
-        uint64_t cluster_id, until_ms;
-        char *text; /* owned: its last statement */
-    } others[OTHERS_MAX];
-    _Atomic bool has_serving_peer; /* such a peer has been asking the others all along */
-    _Atomic uint64_t caller_id;
-    const struct keeper *keeper; /* set before the first statement */
-} heard = {.lock = PTHREAD_MUTEX_INITIALIZER};
-
 struct question {
+    struct succession *asker;
     const struct peer_tls *tls;
     char *url; /* owned */
     uint64_t timeout_ms, cluster_id, began_ms;
@@ -54,7 +43,17 @@ struct question {
 };
 
 struct succession {
-    bool has_begun;
+    pthread_mutex_t lock; /* guards the next two */
+    char *own;            /* owned: this member's statement, with the newest verdicts */
+    struct other {
+        uint64_t cluster_id, until_ms;
+        char *text; /* owned: its last statement */
+    } others[OTHERS_MAX];
+    _Atomic bool has_serving_peer; /* such a peer has been asking the others all along */
+    _Atomic uint64_t caller_id;
+    const struct keeper *keeper; /* NULL until the first round, which precedes any statement */
+
+    /* The rest belongs to the thread of the round. */
     enum standing standing;
     struct question *questions; /* owned */
     size_t n_verdicts_told;
@@ -75,28 +74,28 @@ static struct statement parsed(struct arena *a, const char *text)
     return s;
 }
 
-static const char *own_text(struct arena *a)
+static const char *own_text(struct succession *s, struct arena *a)
 {
-    pthread_mutex_lock(&heard.lock);
-    const char *text = str_copy(a, heard.own);
-    pthread_mutex_unlock(&heard.lock);
+    pthread_mutex_lock(&s->lock);
+    const char *text = str_copy(a, s->own);
+    pthread_mutex_unlock(&s->lock);
     return text;
 }
 
-static void hear(struct arena *a, struct slice text)
+static void hear(struct succession *s, struct arena *a, struct slice text)
 {
     struct statement other;
     if (!statement_parse(a, text, &other)) {
         return;
     }
     uint64_t now_ms = clock_now_ms(clock_real());
-    pthread_mutex_lock(&heard.lock);
-    struct statement own = parsed(a, heard.own);
+    pthread_mutex_lock(&s->lock);
+    struct statement own = parsed(a, s->own);
     const char *const *before = own.verdicts;
     own.verdicts = statement_hear(a, &own, &other);
-    replace(&heard.own, statement_text(a, &own));
-    struct other *place = &heard.others[0];
-    for (struct other *o = place; o < heard.others + OTHERS_MAX; o++) {
+    replace(&s->own, statement_text(a, &own));
+    struct other *place = &s->others[0];
+    for (struct other *o = place; o < s->others + OTHERS_MAX; o++) {
         if (place->cluster_id != other.cluster_id &&
             (o->cluster_id == other.cluster_id || o->until_ms < place->until_ms)) {
             place = o;
@@ -107,25 +106,27 @@ static void hear(struct arena *a, struct slice text)
         place->until_ms = now_ms + HEARD_MS;
         replace(&place->text, str_of_slice(a, text));
     } else if (other.standing == STANDING_SERVING) {
-        heard.has_serving_peer = true;
+        s->has_serving_peer = true;
     }
-    pthread_mutex_unlock(&heard.lock);
+    pthread_mutex_unlock(&s->lock);
     if (own.verdicts != before) {
-        keeper_wake(heard.keeper);
+        keeper_wake(s->keeper);
     }
 }
 
-void succession_answer(struct http_exchange *x, const struct http_request *r)
+void succession_answer(struct succession *s, struct http_exchange *x, const struct http_request *r)
 {
     struct arena *a = xarena_create(0);
-    hear(a, r->too_large ? slice_str("") : r->body);
-    http_respond(x, 200, "text/plain", NULL, slice_str(own_text(a)));
+    hear(s, a, r->too_large ? slice_str("") : r->body);
+    http_respond(x, 200, "text/plain", NULL, slice_str(own_text(s, a)));
     arena_destroy(&a);
 }
 
-void succession_note_caller(uint64_t cluster_id)
+void succession_note_caller(struct succession *s, uint64_t cluster_id)
 {
-    heard.caller_id = cluster_id;
+    if (s != NULL) {
+        s->caller_id = cluster_id;
+    }
 }
 
 static void *ask(void *arg)
@@ -133,11 +134,12 @@ static void *ask(void *arg)
     struct question *q = arg;
     struct arena *a = xarena_create(0);
     struct bytes answer = {0};
-    if (remote_post(q->tls, q->url, SUCCESSION_PATH, own_text(a), q->timeout_ms, &answer)) {
+    if (remote_post(q->tls, q->url, SUCCESSION_PATH, own_text(q->asker, a), q->timeout_ms,
+                    &answer)) {
         struct statement other;
         q->has_found_peer =
             statement_parse(a, bytes_slice(&answer), &other) && other.cluster_id == q->cluster_id;
-        hear(a, bytes_slice(&answer));
+        hear(q->asker, a, bytes_slice(&answer));
     }
     bytes_deinit(&answer);
     arena_destroy(&a);
@@ -182,7 +184,8 @@ static void ask_all(struct succession *s, const struct round *r, const char *con
     STRINGS_EACH (url, urls) {
         if (has_news || !str_in(*url, asked)) {
             struct question *q = xalloc(sizeof(*q));
-            *q = (struct question){.tls = &r->config->dial,
+            *q = (struct question){.asker = s,
+                                   .tls = &r->config->dial,
                                    .url = xstrdup(*url),
                                    .timeout_ms = s->standing == STANDING_NEW ? ASK_NEW_MS : ASK_MS,
                                    .cluster_id = r->record.cluster_id,
@@ -272,7 +275,7 @@ static void report_other(struct round *r, const struct statement *own,
 }
 
 /* The caller holds the lock. */
-static void judge(struct round *r, const struct statement *own)
+static void judge(const struct succession *s, struct round *r, const struct statement *own)
 {
     struct arena *a = r->arena;
     const struct verdict *against = verdict_against(a, own->verdicts, own->cluster_id);
@@ -283,9 +286,9 @@ static void judge(struct round *r, const struct statement *own)
                                  against->successor_id));
         return;
     }
-    uint64_t caller_id = heard.caller_id;
+    uint64_t caller_id = s->caller_id;
     struct statement caller = {0};
-    for (const struct other *o = heard.others; o < heard.others + OTHERS_MAX; o++) {
+    for (const struct other *o = s->others; o < s->others + OTHERS_MAX; o++) {
         if (o->until_ms > clock_now_ms(clock_real())) {
             const struct statement other = parsed(a, o->text);
             report_other(r, own, &other);
@@ -318,25 +321,25 @@ static void check(void *state, struct round *r)
     struct host_record *record = &r->record;
     const char *const *notes = statement_notes(a, r->names.roles);
     const char *const *urls = find_hosts(r);
-    bool is_first = !s->has_begun;
+    bool is_first = s->keeper == NULL;
     if (is_first) {
-        s->has_begun = true;
-        heard.keeper = r->keeper;
+        pthread_mutex_init(&s->lock, NULL);
+        s->keeper = r->keeper;
         bool is_alone = record->members != NULL && record->members->next == NULL;
         s->standing =
             record->phase == PHASE_ADDED && notes != NULL && is_alone ? STANDING_NEW : s->standing;
-    } else if (r->is_current && s->standing != STANDING_SERVING && !heard.has_serving_peer) {
+    } else if (r->is_current && s->standing != STANDING_SERVING && !s->has_serving_peer) {
         /* The earlier questions may have failed because the network was not up yet. */
         ask_all(s, r, urls, true);
-        while (is_asking(s) && !heard.has_serving_peer) {
+        while (is_asking(s) && !s->has_serving_peer) {
             (void)poll(NULL, 0, WAIT_STEP_MS);
         }
     }
 
-    pthread_mutex_lock(&heard.lock);
+    pthread_mutex_lock(&s->lock);
     s->standing = r->is_current ? STANDING_SERVING : s->standing;
     if (!is_first) {
-        record->verdicts = host_record_append(a, record->verdicts, parsed(a, heard.own).verdicts);
+        record->verdicts = host_record_append(a, record->verdicts, parsed(a, s->own).verdicts);
     }
     const struct statement own = {record->cluster_id,
                                   record->member_id,
@@ -347,9 +350,9 @@ static void check(void *state, struct round *r)
                                   first_url(a, r->config->advertise_peer),
                                   notes,
                                   record->verdicts};
-    replace(&heard.own, statement_text(a, &own));
-    judge(r, &own);
-    pthread_mutex_unlock(&heard.lock);
+    replace(&s->own, statement_text(a, &own));
+    judge(s, r, &own);
+    pthread_mutex_unlock(&s->lock);
 
     if (is_first || r->is_running) {
         ask_all(s, r, urls, string_list_count(record->verdicts) != s->n_verdicts_told);
@@ -363,8 +366,8 @@ static void end(void *state)
     while (s->questions != NULL) {
         forget(&s->questions);
     }
-    replace(&heard.own, NULL);
-    for (struct other *o = heard.others; o < heard.others + OTHERS_MAX; o++) {
+    replace(&s->own, NULL);
+    for (struct other *o = s->others; o < s->others + OTHERS_MAX; o++) {
         replace(&o->text, NULL);
     }
 }

@@ -1,6 +1,6 @@
 /* succession.h - the ways in which the guard of "one cluster serves" hears of other clusters.
  *
- * What        A process has one member, so the guard keeps what it has heard in static memory.
+ * What        The peer port and the watch for other clusters pass it what they learn.
  * Callers     tools/pintle.
  * Thread      any.
  */
@@ -11,9 +11,11 @@
 
 #define SUCCESSION_PATH "/pintle/statement"
 
+struct succession; /* the state of that guard, from keeper_succession */
+
 /* Answers a request at that path of the peer port, after keeper_start. */
-void succession_answer(struct http_exchange *x, const struct http_request *r);
-/* This member is alone, and the running cluster with this id lists it. 0 ends that. */
-void succession_note_caller(uint64_t cluster_id);
+void succession_answer(struct succession *s, struct http_exchange *x, const struct http_request *r);
+/* This member is alone, and the running cluster with this id lists it. 0 ends that. `s` may be NULL. */
+void succession_note_caller(struct succession *s, uint64_t cluster_id);
 
 #endif
