@@ -2,9 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/dict.h"
 #include "base/linked.h"
-#include "base/mem.h"
 #include "base/string_list.h"
 #include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/holders.h"
@@ -12,12 +10,13 @@
 #include "tools/pintle/state/notes.h"
 
 struct custody {
-    struct dict names; /* owned; by id, of all members that this process has seen */
+    struct arena *arena;       /* owned; holds the next */
+    struct known_member *seen; /* each member whose name this process has seen */
 };
 
 static void end(void *state)
 {
-    dict_clear(&((struct custody *)state)->names, free);
+    arena_destroy(&((struct custody *)state)->arena);
 }
 
 /* A store that has come by `mv` or `pintleutl` may name no CAs, or dropped ones. Its backups
@@ -83,9 +82,9 @@ static struct holder *find_holders(struct custody *s, struct round *r, const cha
     for (size_t i = 0; i < n; i++) {
         const char *id = str_printf(a, "%" PRIx64, removed[i]);
         if (!str_in(id, known)) {
-            const char *name = dict_get(&s->names, slice_of(&removed[i], sizeof(removed[i])));
+            const struct known_member *seen = host_record_find(s->seen, removed[i]);
             struct holder *one = xarena_alloc(a, sizeof(*one));
-            *one = (struct holder){newest, id, str_or(name, ""), "", all};
+            *one = (struct holder){newest, id, seen != NULL ? seen->name : "", "", all};
             all = one;
             writes = writes && round_set_note(r, NOTE_HOLDER, holders_text(a, *one), true) == OK;
         }
@@ -99,8 +98,13 @@ static void check(void *state, struct round *r)
     struct custody *s = state;
     struct arena *a = r->arena;
     const char *const *noted = notes_of(a, r->names.roles, NOTE_CA);
+    s->arena = s->arena != NULL ? s->arena : xarena_create(0);
     LINKED_EACH (m, r->record.members) {
-        free(dict_put(&s->names, slice_of(&m->id, sizeof(m->id)), xstrdup(m->name)));
+        if (m->name[0] != '\0' && host_record_find(s->seen, m->id) == NULL) {
+            struct known_member *named = host_record_member(s->arena, m->id, m->name, "", "");
+            named->next = s->seen;
+            s->seen = named;
+        }
     }
     if (keys_are_old_dropped(a, &r->record.cas, noted)) {
         keys_drop_old(&r->record.cas);
