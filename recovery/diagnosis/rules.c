@@ -95,6 +95,17 @@ static const char *ctl(struct judge *j, const char *words)
                : TEXT("env ETCDCTL_ENDPOINTS=%s %s %s", address, facts->command, words);
 }
 
+static bool is_replaced(const struct judge *j)
+{
+    bool is = false;
+    EACH_MEMBER (m, j->view) {
+        for (size_t i = 0; m->metrics != NULL && i < m->metrics->n_faults; i++) {
+            is |= str_eq(m->metrics->faults[i].kind, "replaced");
+        }
+    }
+    return is;
+}
+
 /* Reports a member or an endpoint that belongs to another cluster. A wrong URL may lead to any
  * cluster, whose data must not be touched. So the fix moves data aside only if the member itself
  * reports that its peers are of another cluster (`admits`). Only Pintle reports that, so the
@@ -110,6 +121,9 @@ static void report_stray(struct judge *j, const char *name, bool admits, const c
               "Decide which cluster has the right data. Stop the other one's members, or join them "
               "with `ssh MEMBER sudo pintle invite | sudo pintle up --join -` on their hosts.");
         return;
+    }
+    if (is_replaced(j)) {
+        return; /* no host can join this cluster, and that fault says what to do */
     }
     if (is_made_by_up(j) && (admits || j->member != NULL)) {
         FAULT("other-cluster", STORE_BAD, title, "",

@@ -245,7 +245,7 @@ class OnHosts(Case):
         self.assertIn("under repair", c.run("recover", "--gone=a,b", status=1))
         b.up()
 
-    @causes("no-leader", "former-member")
+    @causes("no-leader", "former-member", "other-cluster")
     def test_a_majority_that_returns_after_a_recovery(self):
         a, b, c = self.start_hosts("abc")
         b.kill()
@@ -267,7 +267,7 @@ class OnHosts(Case):
             self.assertCountEqual([title.split()[-1] for title in found], [b.url, c.url])
         self.wait_fault("other-cluster", "Another running cluster lists a")
         self.log_in(b)
-        self.assertIn("join the other hosts to it", self.wait_fault("other-cluster", "a ")["fix"])
+        self.assertIn(f"at {a.url}, run", self.wait_fault("replaced")["fix"])
 
         self.log_in(a)
         self.join(*self.wait_fault("former-member", b.url)["commands"], b, a)
@@ -313,7 +313,7 @@ class OnHosts(Case):
         client.close()
         self.connect(a, *self.issue(a, "shop", 365))
 
-    @causes("never-joined", "other-cluster")
+    @causes("never-joined")
     def test_a_join_that_stopped_and_a_host_that_recovered_alone(self):
         a, b = self.start_hosts("ab")
         self.assertEqual([m["role"] for m in self.last["members"]], ["leader", "learner"])
@@ -328,10 +328,11 @@ class OnHosts(Case):
         a.launch("up")
         b.up()
         a.wait_ready()
-        command, = self.wait_fault("other-cluster", "c belongs")["commands"]
-        c.stop()
-        refusal = c.run("up", "--join", a.invite(), status=1)
-        self.join(command, c, a, *re.search(r"--discard \w+", refusal)[0].split())
+        command = self.wait_fault("replaced")["fix"].split("`")[1].replace("MEMBER", c.address)
+        self.assertNotIn("other-cluster", dict(self.faults_now()))
+        for host in a, b:
+            self.join(command, host, c)
+        c.wait_voters("abc")
 
     @causes("certificate")
     def test_a_certificate_that_cannot_be_renewed(self):
