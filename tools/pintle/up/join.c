@@ -146,6 +146,7 @@ static uint64_t time_at(struct host *h, const char *url, uint64_t own_ms)
         bytes_deinit(&body);
         if (code != CURLE_OK ||
             curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &date) != CURLHE_OK) {
+            most_ms = INT64_MAX;
             break;
         }
         there_ms = (int64_t)curl_getdate(date->value, NULL) * 1000;
@@ -190,6 +191,9 @@ static struct join_plan make_plan(struct host *h, const struct join *j, struct j
         STRINGS_EACH (url, needs_time ? j->target.voter_urls : NULL) {
             uint64_t there_ms = time_at(h, *url, own_ms);
             facts.log.written_ms = MAX(facts.log.written_ms, there_ms);
+        }
+        if (needs_time && own_ms != 0 && facts.log.written_ms == 0) {
+            host_fail(h, "no member with a quorum answers any more. Repeat this command.");
         }
     }
     return join_decide(&facts);
