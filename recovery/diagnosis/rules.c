@@ -95,6 +95,7 @@ static const char *ctl(struct judge *j, const char *words)
                : TEXT("env ETCDCTL_ENDPOINTS=%s %s %s", address, facts->command, words);
 }
 
+/* Whether a member reports that a restore has replaced the cluster that is shown. */
 static bool is_replaced(const struct judge *j)
 {
     bool is = false;
@@ -123,7 +124,7 @@ static void report_stray(struct judge *j, const char *name, bool admits, const c
         return;
     }
     if (is_replaced(j)) {
-        return; /* no host can join this cluster, and that fault says what to do */
+        return; /* no host can join this cluster, and the fault "replaced" has the fix */
     }
     if (is_made_by_up(j) && (admits || j->member != NULL)) {
         FAULT("other-cluster", STORE_BAD, title, "",

@@ -34,7 +34,8 @@ void keeper_start(struct keeper *k, struct member *member, struct etcd_server *e
 bool keeper_serves(struct keeper *k);
 /* Whom the last round has admitted, apart from a restriction that catching up will end. */
 enum admission keeper_admits(const struct keeper *k);
-/* It lasts until keeper_close. Any thread. */
+/* The state of the guard that lets only one cluster serve (succession.h). The keeper owns it, and
+ * frees it in keeper_close. Any thread. */
 struct succession *keeper_succession(const struct keeper *k);
 /* Start a round at once. Any thread; `k` must not be NULL. */
 void keeper_wake(const struct keeper *k);

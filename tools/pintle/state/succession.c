@@ -32,7 +32,7 @@
 #define JOIN "`ssh MEMBER sudo pintle invite | sudo pintle up --join -`"
 
 struct question {
-    struct succession *asker;
+    struct succession *asker; /* outlives the question, because `end` joins its thread */
     const struct peer_tls *tls;
     char *url; /* owned */
     uint64_t timeout_ms, cluster_id, began_ms;
@@ -370,6 +370,7 @@ static void end(void *state)
     for (struct other *o = s->others; o < s->others + OTHERS_MAX; o++) {
         replace(&o->text, NULL);
     }
+    pthread_mutex_destroy(&s->lock);
 }
 
 const struct guard guard_succession = {sizeof(struct succession), check, end};

@@ -1,6 +1,6 @@
 /* succession.h - the ways in which the guard of "one cluster serves" hears of other clusters.
  *
- * What        The peer port and the watch for other clusters pass it what they learn.
+ * What        The peer port and the watch for other clusters tell this guard what they learn.
  * Callers     tools/pintle.
  * Thread      any.
  */

@@ -146,7 +146,7 @@ static uint64_t time_at(struct host *h, const char *url, uint64_t own_ms)
         bytes_deinit(&body);
         if (code != CURLE_OK ||
             curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &date) != CURLHE_OK) {
-            most_ms = INT64_MAX;
+            most_ms = INT64_MAX; /* the bounds so far may be a whole second apart */
             break;
         }
         there_ms = (int64_t)curl_getdate(date->value, NULL) * 1000;
