@@ -57,6 +57,17 @@ class Store(unittest.TestCase):
             host.sh("systemctl stop pintle")
         self.assertEqual(refused, set())
 
+    def test_a_restore_and_a_recovery_leave_the_service_running_and_enabled(self):
+        host = self.host
+        host.sh(f"""pintle up --name=a --address={ADDRESS}
+            pintlectl put kept 1; pintlectl snapshot save /tmp/snapshot.db; pintlectl put undone 1
+            systemctl disable --now pintle""")
+        for command in "restore /tmp/snapshot.db", "recover":
+            host.sh(f"pintle {command} --apply")
+            self.assertEqual(host.sh("""systemctl is-active pintle; systemctl is-enabled pintle
+                pintlectl get --prefix '' --keys-only""").split(), ["active", "enabled", "kept"])
+            host.sh("systemctl stop pintle")
+
     def test_a_refused_call_is_noticed(self):
         self.host.write("etc/systemd/system/pintle.service.d/less.conf",
                         "[Service]\nSystemCallFilter=~mincore\n")

@@ -1,10 +1,17 @@
 """Which writes a join may give up, which stores a restore takes, and `restore --copy`."""
 import shutil
+import signal
+import subprocess
 import unittest
 
 from case import Case
 from fixtures import Failure, wait_for
 from test_restore import APPLY, set_clock
+
+# A join parses the date of each reply, and asks again. This date is far ahead of its own clock.
+KILL_AT_THE_FIRST_DATE = """#include <signal.h>
+long curl_getdate(const char *text, const long *now) { kill(VICTIM, SIGKILL); return 4000000000; }
+"""
 
 
 def stop(*hosts):
@@ -45,6 +52,21 @@ class Joins(Case):
         a.up()
         b.up("--join", invitation)
         self.assertEqual(sorted(self.ids(a)), ["a", "b"])
+
+    def test_a_target_that_dies_while_the_clocks_are_compared_is_no_reason_to_discard(self):
+        a, b, c, invitation = self.restored_behind_its_peers()
+        boot(b, c)
+        stop(b, c)
+        a.up()
+        library = self.hosts.root / "kill.so"
+        subprocess.run(["cc", "-shared", "-fPIC", f"-DVICTIM={a.process.pid}", "-o", library,
+                        "-xc", "-"], input=KILL_AT_THE_FIRST_DATE, text=True, check=True)
+        b.environment = {"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.assertNotIn("--discard", self.refuses(b, "any more", "up", "--join", invitation))
+        a.process.wait_exit(good=(-signal.SIGKILL,))
+        b.environment = {}
+        a.up()
+        b.up("--join", invitation)
 
     def test_writes_after_a_restore_need_discard_though_its_clock_was_ahead(self):
         a, b, c, invitation = self.restored_behind_its_peers(ahead_s=120)
