@@ -44,7 +44,12 @@ def metrics_in(path: Path) -> dict[str, str]:
                      r"|\bround_export", source):
         return {}
     header = path.with_suffix(".h")
-    source = expanded((header.read_text("utf-8") if header.exists() else "") + source)
+    # A name that a second file needs is a macro in one of the folder's headers.
+    macros = [line for other in sorted(path.parent.glob("*.h"))
+              for line in re.findall(rf"(?m)^#define \w+ +{NAME.replace('(', '(?:', 1)}\n",
+                                     other.read_text("utf-8"))]
+    source = expanded("".join(macros) + (header.read_text("utf-8") if header.exists() else "")
+                      + source)
     return ({name: "" for name in re.findall(NAME, source) if TYPICAL.fullmatch(name)}
             | {old: f"Older name of `{name}`." for old, name in RENAMED.findall(source)}
             | {name: text[1:-1].replace('\\"', '"') for name, text in DESCRIBED.findall(source)})
