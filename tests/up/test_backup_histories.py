@@ -23,7 +23,8 @@ from test_seeded import NAMESPACES, skip_unless_able
 from fixtures import SEED, installed, tied  # isort: skip (importing seeded finds this package)
 
 # The least that each history has to contribute on average, so that the checks are not vacuous.
-FLOORS = {"answers": 7, "refusals": 2, "offered times": 4, "contents compared": 0.7}
+FLOORS = {"answers": 7, "refusals": 2, "offered times": 4, "contents compared": 0.7,
+          "acknowledged writes": 5, "acknowledged users": 0.5}
 SMALL_RUN, LARGE_RUN = 8, 150  # seeds, from which on the floors and all events are required
 
 

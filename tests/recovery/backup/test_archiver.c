@@ -26,7 +26,7 @@
 #define DIR "wal"
 
 struct counts {
-    uint64_t entries, points, replaced, backlogs, checks, gaps, unknown_revisions;
+    uint64_t entries, points, confirmed, replaced, backlogs, checks, gaps, unknown_revisions;
 };
 
 struct world {
@@ -240,6 +240,7 @@ static void check_point(struct world *w, struct time_point point)
     }
     CHECK(w, point.confirmed_ms <= w->confirmed_ms[index]);
     w->n.points++;
+    w->n.confirmed += point.confirmed_ms != 0;
 }
 
 static void check_frame(struct world *w, struct slice bytes)
@@ -248,6 +249,7 @@ static void check_frame(struct world *w, struct slice bytes)
     size_t torn_bytes = 0;
     const struct frame_summary *summary = &frame.summary;
     CHECK(w, log_frame_parse(bytes, &frame) && frame.bytes == bytes.len);
+    CHECK(w, bytes.len <= ARCHIVER_FRAME_BYTES_MAX + 2 * w->data_bytes_max);
     CHECK(w, summary->first == w->archived + 1 && summary->mark_before == w->mark);
     CHECK(w, archive_decode(bytes, &(struct wal_visitor){.entry = check_entry, .arg = w},
                             &torn_bytes, NULL) == OK);
@@ -299,7 +301,7 @@ static void archive_all(struct world *w)
 {
     write_log(w, 0);
     apply_to(w, w->last, 1);
-    archive(w, UINT64_MAX);
+    archive(w, 2 * ENTRIES_MAX); /* a frame has at least one entry */
     CHECK(w, w->archived == w->last && !archiver_is_checking(w->archiver));
 }
 
@@ -346,6 +348,7 @@ static void the_frames_are_exactly_the_committed_entries(void **state)
     }
     assert_true(n.entries > 100 * SEEDS && n.points > 20 * SEEDS && n.replaced > 20 * SEEDS);
     assert_true(n.backlogs > SEEDS && n.checks > SEEDS && n.gaps > SEEDS / 4);
+    assert_true(n.confirmed > SEEDS);
 }
 
 /* Applies at least `n` entries, of many terms and between replaced ones. */
@@ -465,11 +468,14 @@ static void only_inert_entries_take_the_time_of_the_archived_state(void **state)
     struct time_point point;
     assert_int_equal(archiver_next(w->archiver, 3, &bytes, NULL), OK);
     assert_true(log_frame_parse(bytes_slice(&bytes), &frame));
+    size_t n_backdated = 0;
     while (log_frame_take_point(&frame.points, &point)) {
+        n_backdated += point.applied_ms == 1000;
         assert_int_equal(point.applied_ms, point.index == 3  ? 90000
                                            : point.index > 0 ? 1000
                                                              : 5000);
     }
+    assert_true(n_backdated > 0);
     assert_int_equal(point.index, 3);
     bytes_deinit(&bytes);
     world_destroy(w);

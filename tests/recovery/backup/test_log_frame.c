@@ -131,9 +131,10 @@ static uint64_t end_of_walk(struct slice log, uint64_t verify_from)
 {
     struct log_walk walk = walk_over(log);
     walk.verify_from = verify_from;
-    for (struct log_frame frame; log_walk_next(&walk, &frame);) {
-    }
     uint64_t end = walk.at;
+    for (struct log_frame frame; log_walk_next(&walk, &frame); end = walk.at) {
+        assert_true(walk.at > end);
+    }
     log_walk_close(&walk);
     return end;
 }

@@ -1,11 +1,12 @@
 """The client of a history. It writes from its own thread, and records each request."""
+import concurrent.futures
 import itertools
 import json
 import random
 import threading
 import time
 
-from fixtures import Refused, b64
+from fixtures import PATIENCE_S, Refused, b64
 
 from .model import Request, User, Write
 
@@ -32,7 +33,8 @@ class Client:
         self.random, self.model, self.members = random.Random(seed), model, members
         self.numbers = itertools.count()
         self.is_idle, self.ends = False, threading.Event()
-        self.thread = threading.Thread(target=self.run, daemon=True)
+        self.outcome = concurrent.futures.Future()
+        self.thread = threading.Thread(target=self.run_and_report, daemon=True)
 
     def write(self, member, changes=None, timeout=TIMEOUT_S):
         receipt = f"receipt/{next(self.numbers)}"
@@ -70,6 +72,13 @@ class Client:
                 value = None if chance < 0.3 else self.random.randbytes(40).hex() * 4
                 self.write(member, {f"shared/{self.random.randrange(SHARED_KEYS)}": value})
 
+    def run_and_report(self):
+        try:
+            self.outcome.set_result(self.run())
+        except Exception as error:
+            self.outcome.set_exception(error)
+
     def stop(self):
+        """Raises what has ended the thread early."""
         self.ends.set()
-        self.thread.join()
+        self.outcome.result(PATIENCE_S)

@@ -27,7 +27,8 @@ EVENTS = [*OUTAGES, *PARTITIONS, *DISK_FAULTS, "idle", "flood", "one member", "t
           *(f"damage: {how}" for how in DAMAGES), "hung calls", "full disks", "replaced writes",
           "scheduled snapshots", "extra snapshots", "unconfirmed snapshots", "early snapshots",
           "directories with aged-out backups", "members that saved no further snapshot",
-          "answers with users", "named nearest times", "refusals in an absence"]
+          "answers with users", "named nearest times", "refusals in an absence",
+          "answers despite damage"]
 
 
 class Story:
@@ -223,6 +224,9 @@ class Story:
             self.client.is_idle = False
         self.spend(1, 3)
         self.client.stop()
+        self.counts["acknowledged writes"] += sum(bool(w.revision) for w in self.model.writes)
+        self.counts["acknowledged users"] += sum(
+            user.added.acknowledged < math.inf for user in self.model.users.values())
         fence = wait_for(self.close_store, "the last write", Refused)
         self.spend(1, 2)
         for member in self.members:
@@ -280,6 +284,7 @@ class Story:
         plan = self.restore(member, second)
         self.counts["answers" if plan.revision else "refusals"] += 1
         self.counts.update({"offered times": is_offered, "answers with users": bool(plan.users)})
+        self.counts["answers despite damage"] += bool(plan.revision) and member.is_damaged
         if plan.revision or member.is_damaged:
             return plan
         assert not is_offered, f"`status` has offered that time: {member.offers}"
