@@ -196,7 +196,7 @@ void checks_images(struct arena *a, const struct check_facts *facts, struct find
             str_printf(
                 a,
                 "check the disk; unless you need an image that exists nowhere else, run `rm -r %s`",
-                runtime->damaged_state));
+                shell_word(a, runtime->damaged_state)));
     }
     if (runtime->may_ignore_credentials) {
         ADD_FINDING(out, FINDING_WARNING,

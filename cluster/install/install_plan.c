@@ -2,6 +2,7 @@
 #include "cluster/install/install_plan.h"
 
 #include "base/linked.h"
+#include "base/shell_word.h"
 #include "base/string_list.h"
 
 #define VERSION_MARK "version "
@@ -122,7 +123,7 @@ static const char *check(struct arena *a, const struct install_facts *facts, con
         return str_printf(a,
                           "a package has installed %s, which this archive would hide. Run `%s up`, "
                           "or remove the package first; that stops the pods and keeps the data.",
-                          facts->package, facts->package);
+                          facts->package, shell_word(a, facts->package));
     }
     if (former != NULL && strverscmp(facts->version, former) < 0 && !facts->may_downgrade) {
         return str_printf(a,

@@ -377,6 +377,7 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
         .own = is_set(name) ? name : "this host",
         .serving = diagnose_serving(a, facts),
         .out.record = diagnose_record(a, facts),
+        .out.unchecked = facts->unchecked,
         .out.hosts = xarena_calloc(a, RECORD_SERVERS_MAX + facts->n_nodes, sizeof(struct host_row)),
     };
     d.members = d.serving != NULL ? d.serving->report : NULL;

@@ -36,6 +36,8 @@ struct own_facts {
     struct disk_failure disk;
     const char *backups; /* the folder of the scheduled backups; may be NULL */
     const struct host_state *state;
+    /* The path of its copy of the record, if that can be read but not parsed; else NULL. */
+    const char *damaged_record;
     bool runs;       /* the supervisor (`up`) is running */
     const char *url; /* of its server; NULL: none has run here */
     /* Its server's address, if that differs from the one in its copy of the record; else NULL. */
@@ -118,6 +120,9 @@ struct volume_facts {
 struct cluster_facts {
     struct own_facts own;
     const char *const *gone; /* hosts that the operator knows to be lost for good; may be NULL */
+
+    /* What could not be checked, each with the reason; may be NULL. */
+    const char *const *unchecked;
 
     struct server_probe probes[DIAGNOSE_PROBES_MAX];
     struct server_checks checks[DIAGNOSE_PROBES_MAX];
@@ -243,6 +248,7 @@ struct diagnosis {
     struct fault *faults; /* causes come before their effects */
     size_t n_faults;
     struct warning *warnings;
+    const char *const *unchecked;       /* as in the facts, with what the reports leave open */
     const struct bucket_report *bucket; /* of the best informed server; NULL: none knows one */
 };
 

@@ -1,5 +1,6 @@
 /* diagnose_fix.c - turns the steps of a fix into text. Tests run the commands exactly as they are
  * printed here. */
+#include "base/shell_word.h"
 #include "base/string_list.h"
 #include "cluster/checks/checks.h"
 #include "cluster/status/diagnose_internal.h"
@@ -18,15 +19,19 @@ static const char *run(struct arena *a, const struct fix *fix, const char *comma
 
 static const char *join(struct arena *a, const struct fix *fix, const char *flag)
 {
-    return str_printf(a, "run `pintle-kube invite%s` on %s, and what it prints on %s%s", flag,
-                      listed(a, fix->names, "a server"), listed(a, fix->hosts, "a new host"),
-                      fix->text != NULL ? str_printf(a, ", with --name %s", fix->text) : "");
+    return str_printf(
+        a, "run `pintle-kube invite%s` on %s, and what it prints on %s%s", flag,
+        listed(a, fix->names, "a server"), listed(a, fix->hosts, "a new host"),
+        fix->text != NULL ? str_printf(a, ", with --name %s", shell_word(a, fix->text)) : "");
 }
 
 static const char *step_text(struct arena *a, const struct fix *fix)
 {
     const char *hosts = listed(a, fix->hosts, "the servers");
-    const char *names = str_join(a, fix->names, ",");
+    const char *names = "";
+    STRINGS_EACH (name, fix->names) {
+        names = str_printf(a, "%s%s%s", names, is_set(names) ? "," : "", shell_word(a, *name));
+    }
     const char *gone = is_set(names) ? str_printf(a, " --gone %s", names) : "";
     switch (fix->kind) {
     case FIX_NONE:
@@ -71,7 +76,7 @@ static const char *step_text(struct arena *a, const struct fix *fix)
     case FIX_CONNECT:
         return str_printf(a, "open TCP port %s between %s", fix->text, hosts);
     case FIX_MOUNT:
-        return run(a, fix, str_printf(a, "mount %s", fix->text));
+        return run(a, fix, str_printf(a, "mount %s", shell_word(a, fix->text)));
     case FIX_MOVE_STORE:
         return str_printf(
             a,

@@ -1,6 +1,7 @@
 /* diagnose_host.c - this host's phase, and any host's processes, disk, clock and certificates. */
 #include <inttypes.h>
 
+#include "base/shell_word.h"
 #include "cluster/status/diagnose_internal.h"
 #include "recovery/diagnosis/common.h"
 
@@ -380,12 +381,28 @@ static void check_disk(struct diagnoser *d)
                       str_printf(a, "the disk of %s %s", own->disk.path, what), act);
 }
 
+/* A server writes its copy of the record again from its store. Other hosts get one by joining. */
+static void add_damaged_record(struct diagnoser *d)
+{
+    const struct own_facts *facts = &d->facts->own;
+    const char *const *own = STRINGS(d->own);
+    const char *removal =
+        str_printf(d->arena, "rm -f %s", shell_word(d->arena, facts->damaged_record));
+    const struct fix start = {facts->runs ? FIX_RESTART : FIX_UP, .hosts = own};
+    ADD_FAULT(d, FAULT_FILE_UNREADABLE, d->own, facts->state->unread[STATE_RECORD],
+              .steps = {{FIX_COMMAND, own, .text = removal},
+                        facts->state->has_store ? start : join_again(d, own)});
+}
+
 /* Adds a fault for each state file that could not be read. Returns whether all were read. */
 static bool check_files(struct diagnoser *d)
 {
     const struct host_state *state = d->facts->own.state;
     for (size_t i = 0; i < N_STATE_FILES; i++) {
-        if (state->unread[i] != NULL) {
+        if (i == STATE_RECORD && d->facts->own.damaged_record != NULL &&
+            state->unfinished == TASK_NONE && host_has_joined(state)) {
+            add_damaged_record(d);
+        } else if (state->unread[i] != NULL) {
             diagnosis_add_act(d, FAULT_FILE_UNREADABLE, d->own, state->unread[i],
                               "repair that file, or put a copy back; see \"An unreadable file\" in "
                               "docs/kubernetes/troubleshoot.md");

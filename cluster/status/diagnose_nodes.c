@@ -1,6 +1,7 @@
 /* diagnose_nodes.c - what Nodes, their Leases and their volumes show. */
 #include <inttypes.h>
 
+#include "base/shell_word.h"
 #include "cluster/checks/checks.h"
 #include "cluster/status/diagnose_internal.h"
 
@@ -47,7 +48,8 @@ static void check_taint(struct diagnoser *d, const char *name, const char *taint
         if (stuck_taints[i][1] == NULL) {
             fault.steps[0] =
                 (struct fix){FIX_COMMAND, server,
-                             .text = str_printf(a, "kubectl taint node %s %s-", name, taint)};
+                             .text = str_printf(a, "kubectl taint node %s %s-", shell_word(a, name),
+                                                shell_word(a, taint))};
         }
         diagnosis_add(d, fault);
     }
@@ -78,9 +80,9 @@ static void check_leases(struct diagnoser *d)
         .steps = {{FIX_ACT, .text = "repair or delete the webhook or policy that refuses them"}}};
     const char *const *server = STRINGS(d->serving_name);
     if (is_set(facts->lease_webhook)) {
-        fault.steps[0] =
-            (struct fix){FIX_COMMAND, .hosts = server,
-                         .text = str_printf(a, "kubectl delete %s", facts->lease_webhook)};
+        fault.steps[0] = (struct fix){
+            FIX_COMMAND, .hosts = server,
+            .text = str_printf(a, "kubectl delete %s", shell_word(a, facts->lease_webhook))};
         fault.instead = (struct fix){FIX_ACT, .text = "bring its webhook back"};
         fault.instead_for = "to keep that configuration";
     }
@@ -110,8 +112,9 @@ static void check_silent(struct diagnoser *d, const struct host_row *row)
     }
     if (row->report != NULL && row->entry->runs_no_node) {
         fault.text = "the server runs no node, but its Node is left";
-        fault.steps[0] = (struct fix){
-            FIX_COMMAND, host, .text = str_printf(d->arena, "kubectl delete node %s", row->name)};
+        fault.steps[0] = (struct fix){FIX_COMMAND, host,
+                                      .text = str_printf(d->arena, "kubectl delete node %s",
+                                                         shell_word(d->arena, row->name))};
     }
     diagnosis_add(d, fault);
 }
@@ -195,7 +198,8 @@ static void check_volume(struct diagnoser *d, const struct volume_facts *volume)
                    volume->claim),
         .steps = {{FIX_ACT, host, .text = str_printf(a, "put its data back at %s", volume->path)}},
         .if_gone = {FIX_COMMAND, host,
-                    .text = str_printf(a, "(umask 077 && mkdir -p -m 777 '%s')", volume->path)},
+                    .text = str_printf(a, "(umask 077 && mkdir -p -m 777 %s)",
+                                       shell_word(a, volume->path))},
         .if_gone_means = "they may start without that data"};
     if (volume->lacks_node) {
         fault.kind = FAULT_VOLUME_STRANDED;
@@ -204,10 +208,11 @@ static void check_volume(struct diagnoser *d, const struct volume_facts *volume)
                 ? (struct fix){FIX_COMMAND, host, .text = "pintle-kube up --node=true"}
                 : (struct fix){FIX_ACT,
                                .text = str_printf(a, "join a host that has %s, with --name %s",
-                                                  volume->path, volume->node)};
+                                                  volume->path, shell_word(a, volume->node))};
         fault.if_gone.hosts = server;
         fault.if_gone.text = str_printf(a, "kubectl delete --wait=false -n %s pvc/%s pv/%s",
-                                        volume->namespace, volume->claim, volume->name);
+                                        shell_word(a, volume->namespace),
+                                        shell_word(a, volume->claim), shell_word(a, volume->name));
     }
     diagnosis_add(d, fault);
 }

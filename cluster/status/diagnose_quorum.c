@@ -3,6 +3,7 @@
  * Counting the servers that answer cannot prove that the quorum is lost. The membership may have
  * changed since this host last heard of it, so any silent server may belong to a majority.
  */
+#include "base/shell_word.h"
 #include "base/string_list.h"
 #include "cluster/status/diagnose_internal.h"
 
@@ -76,8 +77,9 @@ static struct fix connect_fix(const struct diagnoser *d)
 
 static struct fix peer_fix(const struct diagnoser *d, const char *const *hosts, const char *address)
 {
-    return (struct fix){FIX_COMMAND, hosts,
-                        .text = str_printf(d->arena, "pintle-kube up --peer %s", address)};
+    return (struct fix){
+        FIX_COMMAND, hosts,
+        .text = str_printf(d->arena, "pintle-kube up --peer %s", shell_word(d->arena, address))};
 }
 
 /* Reports that this server's address has changed while no quorum is in sight. It would have reached

@@ -1,4 +1,5 @@
 /* diagnose_server.c - what is wrong with a server that reports. Ages are by its own clock. */
+#include "base/string_list.h"
 #include "cluster/status/diagnose_internal.h"
 
 /* On the default schedule, two backups are then missing. */
@@ -25,6 +26,11 @@ static void check_backups(struct diagnoser *d, const struct host_row *row, int64
             .steps = {{FIX_ACT, .hosts = host, .text = "fix what makes the scheduled backups fail"},
                       {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}}};
         diagnosis_add_failure(d, fault, r->backup_error, "scheduled backup");
+    }
+    if (backups.directory != NULL && !backups.is_known && is_set(r->backup_error)) {
+        d->out.unchecked = string_list_with(
+            d->arena, d->out.unchecked,
+            str_printf(d->arena, "the backups of %s: %s", row->name, r->backup_error));
     }
     const char *shortfall = local_backups_shortfall(d->arena, &backups);
     if (shortfall != NULL && !diagnosis_has(d, FAULT_DISK_FULL, row->name)) {

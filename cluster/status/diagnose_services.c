@@ -1,4 +1,5 @@
 /* diagnose_services.c - the built-ins for Services, aggregated APIs, and the name server. */
+#include "base/shell_word.h"
 #include "cluster/status/diagnose_internal.h"
 
 #define METRICS_API "v1beta1.metrics.k8s.io"
@@ -46,8 +47,9 @@ static struct fault fault_of(struct arena *a, const struct api_facts *api,
                              const char *const *server)
 {
     bool is_metrics = str_eq(api->name, METRICS_API);
-    const struct fix removal = {FIX_COMMAND, server,
-                                .text = str_printf(a, "kubectl delete apiservice %s", api->name)};
+    const struct fix removal = {
+        FIX_COMMAND, server,
+        .text = str_printf(a, "kubectl delete apiservice %s", shell_word(a, api->name))};
     struct fault fault = {
         FAULT_API_UNAVAILABLE, "",
         str_printf(a, "the API %s is unavailable, so %sno namespace can be deleted: %s", api->name,

@@ -1,4 +1,5 @@
 /* diagnose_settings.c - what all servers share: the settings, the cluster's name, and the keys. */
+#include "base/shell_word.h"
 #include "cluster/keys/rotation.h"
 #include "cluster/status/diagnose_internal.h"
 
@@ -155,9 +156,9 @@ void diagnose_rotation(struct diagnoser *d)
         fault.if_gone = diagnosis_if_gone(d, name);
     }
     if (is_set(name) && !is_server) {
-        fault.instead =
-            (struct fix){FIX_COMMAND, .hosts = server,
-                         .text = str_printf(a, "pintle-kube rotate --leave-behind %s", name)};
+        fault.instead = (struct fix){
+            FIX_COMMAND, .hosts = server,
+            .text = str_printf(a, "pintle-kube rotate --leave-behind %s", shell_word(a, name))};
         fault.instead_for = "to go on without it";
     }
     diagnosis_add(d, fault);

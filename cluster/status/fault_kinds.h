@@ -87,7 +87,7 @@ enum fault_kind {
     FAULT_CHECK_FAILS,
     /* The controllers and the scheduler have made no progress for 10 s. */
     FAULT_CONTROLLERS_STALLED,
-    /* A server cannot decrypt a Secret. The check is skipped if it takes more than 5 s. */
+    /* A server cannot decrypt a Secret. */
     FAULT_SECRETS_UNREADABLE,
     /* Two scheduled backups are missing. */
     FAULT_BACKUP_MISSED,

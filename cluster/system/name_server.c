@@ -329,7 +329,6 @@ void name_server_stop(struct name_server **server)
 
 const char *name_server_root_reason(struct arena *a, const struct host *host)
 {
-    const char *error = NULL;
-    const char *reason = (const char *)datadir_read(a, host, NOTE, &error).data;
-    return str_or(error, reason);
+    const char *unread = NULL; /* the server is then not known to run as root */
+    return (const char *)datadir_read(a, host, NOTE, &unread).data;
 }

@@ -17,6 +17,7 @@
 #include "base/process.h"
 #include "base/string_list.h"
 #include "base/version.h"
+#include "tools/pintle-kube/cluster/commands.h"
 
 static const int stop_signals[] = {SIGTERM, SIGINT};
 
@@ -151,6 +152,11 @@ int program_run(const char *name, const struct kube_command *command, char **wor
                                        command->options,
                                        command->brief};
     p->flags = options_parse(p->arena, &usage, respelled(p->arena, words, command->single_dash));
+    for (const struct option_group *const *group = command->options; *group != NULL; group++) {
+        if (*group == &datadir_options) {
+            datadir_require_access(p->flags);
+        }
+    }
     p->log = open_log(p->flags);
     p->host = (struct host){.config = host_config_of(p),
                             .arena = p->arena,

@@ -22,35 +22,15 @@ bool datadir_has(struct arena *a, const struct host *host, const char *name)
     return files_exist(datadir_path(a, host, name));
 }
 
-/* Sets *error to `failure`, unless it is set already. The usual cause is that the command runs
- * without root, so the message says that if the directory cannot be entered. */
-static void note_failure(struct arena *a, const struct host *host, const char *failure,
-                         const char **error)
-{
-    if (failure == NULL || *error != NULL) {
-        return;
-    }
-    const char *directory = datadir_path(a, host, "");
-    *error = access(directory, X_OK) != 0 && errno == EACCES
-                 ? str_printf(a, "%s can be read only by its owner: use sudo", directory)
-                 : failure;
-}
-
 bool datadir_find(struct arena *a, const struct host *host, const char *name, const char **error)
 {
-    const char *failure = NULL;
-    bool is_there = file_find(a, datadir_path(a, host, name), &failure);
-    note_failure(a, host, failure, error);
-    return is_there;
+    return file_find(a, datadir_path(a, host, name), error);
 }
 
 struct slice datadir_read(struct arena *a, const struct host *host, const char *name,
                           const char **error)
 {
-    const char *failure = NULL;
-    struct slice content = file_read(a, datadir_path(a, host, name), &failure);
-    note_failure(a, host, failure, error);
-    return content;
+    return file_read(a, datadir_path(a, host, name), error);
 }
 
 bool datadir_holds(struct arena *a, const struct host *host, const char *name, struct slice content)
@@ -141,9 +121,7 @@ const char *record_load(struct arena *a, const char *path, struct cluster_record
     if (e != OK) {
         return e == ERR_NOT_FOUND ? NULL : str_copy(a, ec.text);
     }
-    return *out != NULL
-               ? NULL
-               : str_printf(a, "%s is damaged. Remove it; on a worker, then join again.", path);
+    return *out != NULL ? NULL : str_printf(a, "%s is damaged", path);
 }
 
 const char *record_save(struct arena *a, const char *path, const struct cluster_record *record)

@@ -17,13 +17,26 @@
 #include "cluster/up/act/up.h"
 
 #define STORE_PORT_DEFAULT 2379
-#define SECRETS_MS 5000u /* after this, it stays unknown whether the Secrets can be read */
+#define SECRETS_MS 10000u /* after this, the Secrets count as not checked */
 /* No Secret has this label, so the server has to decrypt each Secret but sends none. */
 #define SECRETS_PATH "/api/v1/secrets?labelSelector=pintle.status%2Fmatches-nothing"
 
+static void note_unchecked(struct inspection *in, const char *subject, const char *place,
+                           const char *why)
+{
+    const char *text = str_printf(in->arena, "%s at %s: %s", subject, place, why);
+    in->facts->unchecked = string_list_with(in->arena, in->facts->unchecked, text);
+}
+
 struct api_reply inspect_get(struct inspection *in, const char *path)
 {
-    return kube_client_call(&in->client, in->host->task, in->arena, "GET", path, NULL);
+    const struct api_reply reply =
+        kube_client_call(&in->client, in->host->task, in->arena, "GET", path, NULL);
+    bool is_expected = reply.code == 404 || (reply.code == 403 && !in->facts->own.state->has_keys);
+    if (reply.error != NULL && !is_expected) {
+        note_unchecked(in, "the objects", path, reply.error);
+    }
+    return reply;
 }
 
 static void probe(void *arg, struct task *task, size_t index)
@@ -104,6 +117,8 @@ static void check_readiness(struct inspection *in, struct task *task, const char
     if (page.err == ERR_DEADLINE) {
         checks->failing = "readyz";
         checks->failing_reason = "it gives no answer, so the cause is unknown";
+    } else if (page.err != OK) {
+        note_unchecked(in, "the readiness of the server", url, page.error);
     }
     const char *mark = page.err == OK ? strstr(str_of_slice(a, page.body), "[-]") : NULL;
     checks->controllers_stall = mark != NULL && strstr(mark, "[-]controllers failed") != NULL;
@@ -127,9 +142,12 @@ static void check_secrets(struct inspection *in, struct task *task, const char *
     /* Concurrent tasks share this client. That is safe, because the call reads the field before
      * this task suspends. */
     in->client.config.server = url;
-    if (kube_client_wait(&in->client, task, &call, in->arena, &answer) == 500 &&
-        val_str_is(answer, "reason", "StorageReadError")) {
+    int code = kube_client_wait(&in->client, task, &call, in->arena, &answer);
+    if (code == 500 && val_str_is(answer, "reason", "StorageReadError")) {
         checks->secrets_error = val_str(answer, "message");
+    } else if (code != 200) {
+        note_unchecked(in, "the Secrets of the server", url,
+                       str_or(val_get_str(answer, "message"), "it gives no answer"));
     }
 }
 
@@ -237,9 +255,32 @@ static struct key_damage find_damage(struct arena *a, const struct host *host,
                : damage_of_authority(a, host, error);
 }
 
+static const char *damaged_record(struct arena *a, const struct host *host,
+                                  const struct host_state *state)
+{
+    const char *error = NULL;
+    (void)datadir_read(a, host, DATADIR_RECORD, &error);
+    return state->unread[STATE_RECORD] != NULL && error == NULL
+               ? datadir_path(a, host, DATADIR_RECORD)
+               : NULL;
+}
+
+/* Without a usable copy of the record, only this host's own server can name the others. */
+static void borrow_record(struct inspection *in, struct host_state *state)
+{
+    const char *url = in->facts->own.url;
+    const struct server_report *report =
+        state->unread[STATE_RECORD] != NULL && url != NULL
+            ? cluster_probe(&in->client, in->host->task, in->arena, url).report
+            : NULL;
+    if (report != NULL && is_set(report->record.id)) {
+        state->record = &report->record;
+    }
+}
+
 const char *host_inspect(struct arena *a, const struct host *host, struct cluster_facts *facts)
 {
-    const struct disk_failure disk = inspect_disks(a, host);
+    const struct disk_failure disk = inspect_disks(a, host, &facts->unchecked);
     struct host_state *state = xarena_calloc(a, 1, sizeof(*state));
     struct inspection in = {.arena = a, .host = host, .facts = facts};
     const char *error = host_state_salvage(a, host, state);
@@ -255,6 +296,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         .disk = disk,
         .backups = scheduled_folder(a, host, in.flags),
         .state = state,
+        .damaged_record = damaged_record(a, host, state),
         .runs = service_is_running(a, host, &since_us),
         .url = cluster_own_url(a, host),
         .new_address = new_address(&in, state),
@@ -274,6 +316,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         error = "this host has no record of its cluster yet: start its server";
     }
     if (error == NULL) {
+        borrow_record(&in, state);
         ask_servers(&in);
         facts->own.findings = is_impaired ? NULL : check_machine(a, host, in.flags, facts);
     }

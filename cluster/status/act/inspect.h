@@ -14,11 +14,13 @@
 #include "controllers/client/client.h"
 
 /* Fills `facts`, which the caller has zeroed except for `gone`. Most problems become facts. It
- * fails only if this user may not read the data directory, or if that belongs to no cluster. */
+ * fails only if the data directory cannot be entered, or belongs to no cluster. */
 MUST_CHECK const char *host_inspect(struct arena *a, const struct host *host,
                                     struct cluster_facts *facts);
-/* Try a write in the data directory, the store, and the folders of the node and its runtime. */
-struct disk_failure inspect_disks(struct arena *a, const struct host *host);
+/* Try a write in the data directory, the store, and the folders of the node and its runtime. A
+ * write that says nothing about its disk is added to *unchecked. */
+struct disk_failure inspect_disks(struct arena *a, const struct host *host,
+                                  const char *const **unchecked);
 /* Lists the volumes of the built-in local storage on `node`, or on all nodes if it is NULL. The
  * fields that depend on the Node, such as `lacks_node`, are meaningless in the result. The list is
  * empty if no server answers. */
@@ -34,7 +36,8 @@ struct inspection {
 };
 
 /* These functions query the server that diagnose_serving has chosen. On a worker, objects that its
- * credentials may not list are treated as absent. */
+ * credentials may not list are treated as absent. After any other failure, inspect_get notes the
+ * path as not checked. */
 struct api_reply inspect_get(struct inspection *in, const char *path);
 void inspect_dns(struct inspection *in, const struct cluster_record *record);
 void inspect_nodes(struct inspection *in, const struct server_report *serving);

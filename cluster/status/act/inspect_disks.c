@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "base/string_list.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/status/act/inspect.h"
 #include "cluster/system/runtime.h"
@@ -25,15 +26,15 @@ static _Noreturn void write_and_exit(const char *path)
     _exit(fd >= 0 && write(fd, "\n", 1) == 1 && fdatasync(fd) == 0 ? 0 : errno);
 }
 
-/* Other errors, such as a missing folder, permission or feature, say nothing about the disk. A full
- * disk is a fault of its own. */
+/* Other errors, such as a missing permission or feature, say nothing about the disk. */
 static bool is_of_disk(int error)
 {
     return error == EROFS || error == EIO || error == EUCLEAN || error == EBADMSG ||
            error == ENXIO || error == ENODEV || error == ESTALE || error == ENOTCONN;
 }
 
-static struct disk_failure try_write(struct arena *a, const struct host *host, const char *path)
+static struct disk_failure try_write(struct arena *a, const struct host *host, const char *path,
+                                     const char *const **unchecked)
 {
     const bool never = false;
     const uint64_t end_ms = loop_now_ms(host->loop) + DIAGNOSE_WRITE_MAX_S * UINT64_C(1000);
@@ -51,34 +52,36 @@ static struct disk_failure try_write(struct arena *a, const struct host *host, c
         }
         task_await_for(host->task, &never, LOOK_MS);
     }
-    if (pid < 0 || !WIFEXITED(status)) { /* neither says anything about the disk */
-        log_warn(host->log, "cannot check a disk, because the process that writes to it has failed",
-                 F_STR("path", path));
-        return (struct disk_failure){0};
+    int error = pid > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    const char *why =
+        error >= 0 ? str_copy(a, strerror(error)) : "the process that writes to it has failed";
+    if (is_of_disk(error)) {
+        return (struct disk_failure){error == EROFS ? DISK_READ_ONLY : DISK_BROKEN, path, why};
     }
-    int error = WEXITSTATUS(status);
-    if (!is_of_disk(error)) {
-        return (struct disk_failure){0};
+    /* Not every host has each folder, and a full disk is a fault of its own. */
+    if (error != 0 && error != ENOENT && error != ENOSPC) {
+        *unchecked =
+            string_list_with(a, *unchecked, str_printf(a, "the disk of %s: %s", path, why));
     }
-    return (struct disk_failure){error == EROFS ? DISK_READ_ONLY : DISK_BROKEN, path,
-                                 str_copy(a, strerror(error))};
+    return (struct disk_failure){0};
 }
 
 /* The paths are often on one disk, so only the first failure is reported. */
 static struct disk_failure try_each(struct arena *a, const struct host *host,
-                                    const char *const *paths)
+                                    const char *const *paths, const char *const **unchecked)
 {
     struct disk_failure failure = {0};
     for (; *paths != NULL && failure.kind == DISK_WORKS; paths++) {
-        failure = try_write(a, host, *paths);
+        failure = try_write(a, host, *paths, unchecked);
     }
     return failure;
 }
 
-struct disk_failure inspect_disks(struct arena *a, const struct host *host)
+struct disk_failure inspect_disks(struct arena *a, const struct host *host,
+                                  const char *const **unchecked)
 {
-    const struct disk_failure failure =
-        try_each(a, host, STRINGS(host->config.data_dir, datadir_path(a, host, "store")));
+    const struct disk_failure failure = try_each(
+        a, host, STRINGS(host->config.data_dir, datadir_path(a, host, "store")), unchecked);
     if (failure.kind != DISK_WORKS) {
         return failure;
     }
@@ -87,5 +90,6 @@ struct disk_failure inspect_disks(struct arena *a, const struct host *host)
         kube_json_parse(a, datadir_read(a, host, DATADIR_NODE_TRACE, &unread), NULL);
     bool has_own_runtime = runtime_kept(a, host, &unread) == RUNTIME_OWN;
     return try_each(a, host,
-                    STRINGS(val_get_str(trace, "root-dir"), has_own_runtime ? RUNTIME_ROOT : NULL));
+                    STRINGS(val_get_str(trace, "root-dir"), has_own_runtime ? RUNTIME_ROOT : NULL),
+                    unchecked);
 }

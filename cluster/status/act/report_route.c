@@ -156,7 +156,8 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
         add_details(a, server, report);
     }
     call->answer = shape_encode(a, report_shape, report);
-    val_put(a, call->answer, "record", record != NULL ? record_encode(a, record) : NULL);
+    val_put(a, call->answer, "record",
+            record_encode(a, record != NULL ? record : server->settings));
     /* Without a bucket the field has to be absent, because a lag of 0 would say that a bucket is up
      * to date. */
     if (server->backups.uploads) {

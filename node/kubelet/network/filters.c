@@ -2,6 +2,7 @@
 #include "node/kubelet/network/filters.h"
 
 #include "base/ip.h"
+#include "base/shell_word.h"
 #include "node/proxy/settings.h"
 
 #define JUMP "-A FORWARD -j " FILTERS_CHAIN
@@ -193,15 +194,16 @@ static bool is_listed(const struct filters *filters, const struct hooked_chain *
     return found && is_of_iptables(chain);
 }
 
-static bool advise_chain(const struct hooked_chain *c, const char *range, struct bytes *commands)
+static bool advise_chain(struct arena *a, const struct hooked_chain *c, const char *range,
+                         struct bytes *commands)
 {
     const char *family = is_ipv6(range) ? "ip6" : "ip";
     if (!c->drops || !str_in(c->family, STRINGS("inet", family))) {
         return false;
     }
     STRINGS_EACH (end, STRINGS("saddr", c->forwards ? "daddr" : NULL)) {
-        bytes_printf(commands, "nft insert rule %s %s %s %s %s %s accept\n", c->family, c->table,
-                     c->name, family, *end, range);
+        bytes_printf(commands, "nft insert rule %s %s %s %s %s %s accept\n", c->family,
+                     shell_word(a, c->table), shell_word(a, c->name), family, *end, range);
     }
     return c->forwards;
 }
@@ -217,7 +219,7 @@ static bool advise_plain_rules(struct arena *a, const struct filters *filters, c
         }
     }
     for (const struct hooked_chain *c = parse_chains(a, filters->chains); c != NULL; c = c->next) {
-        closed |= !is_listed(filters, c) && advise_chain(c, range, commands);
+        closed |= !is_listed(filters, c) && advise_chain(a, c, range, commands);
     }
     return closed;
 }

@@ -218,6 +218,35 @@ static void a_failing_disk_or_file_hides_only_the_faults_of_this_host(void **sta
     }
 }
 
+static void a_command_has_each_name_and_path_as_one_word(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_facts *facts = facts_of(a, "a", "SSS");
+    facts->own.health.unmounted = "/my disk";
+    struct host_state own = *facts->own.state;
+    own.has_store = false;
+    facts->own.state = &own;
+    facts->volumes = &(struct volume_facts){"v", "b", "/it's;x", "n", "c", .lacks_folder = true};
+    const struct diagnosis found = diagnose(a, facts);
+    assert_int_equal(found.n_faults, 2);
+    assert_non_null(strstr(fault_fix_text(a, &found.faults[0]), "`mount '/my disk'`"));
+    assert_non_null(strstr(fault_fix_text(a, &found.faults[1]), " 777 '/it'\\''s;x')`"));
+    const struct fault gone = {.steps = {{FIX_STATUS_GONE, .names = STRINGS("b", "$(c)")}}};
+    assert_non_null(strstr(fault_fix_text(a, &gone), " --gone b,'$(c)'`"));
+}
+
+static void backups_that_hang_are_not_checked(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_facts *facts = facts_of(a, "a", "SSS");
+    struct server_report report = *facts->probes[1].report;
+    facts->probes[1].report = &report;
+    report.backups.directory = "/backups";
+    assert_null(diagnose(a, facts).unchecked); /* the server has only just started */
+    report.backup_error = "it has hung";
+    assert_string_equal(diagnose(a, facts).unchecked[0], "the backups of b: it has hung");
+}
+
 static void a_host_that_knows_no_server_has_a_fault(void **state)
 {
     struct arena *a = *state;
@@ -463,6 +492,8 @@ int main(void)
         cmocka_unit_test_prestate(a_node_is_named_as_soon_as_it_is_tainted, a),
         cmocka_unit_test_prestate(a_full_disk_is_not_blamed_on_the_quota, a),
         cmocka_unit_test_prestate(a_failing_disk_or_file_hides_only_the_faults_of_this_host, a),
+        cmocka_unit_test_prestate(a_command_has_each_name_and_path_as_one_word, a),
+        cmocka_unit_test_prestate(backups_that_hang_are_not_checked, a),
         cmocka_unit_test_prestate(a_host_that_knows_no_server_has_a_fault, a),
         cmocka_unit_test_prestate(a_copy_is_warned_if_its_original_may_be_gone, a),
         cmocka_unit_test_prestate(a_split_shows_both_sides_and_the_command_for_each, a),

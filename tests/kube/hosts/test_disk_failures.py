@@ -37,6 +37,17 @@ class Disks(lan.TestCase):
         a.kube("restore file")
         a.await_health()
 
+    def test_what_status_cannot_check_is_no_fault_and_no_success(self):
+        a, = self.cluster("a")
+        a.sh("cp $(command -v pintle-kube) /run/program; chmod 755 /run /run/program")
+        for command in "status", "invite", "backup file", "remove b", "up --dry-run", "reset":
+            said = a.sh(f"setpriv --reuid 1000 --clear-groups /run/program {command} 2>&1", 1)
+            self.assertRegex(said, r"^Error: [^\n]*run the command with sudo\s*$")
+        said = a.sh("strace -f -o /dev/null -e trace=fdatasync -e inject=fdatasync:error=EINVAL "
+                    "pintle-kube status", 7)
+        self.assertIn(f"Not checked: the disk of {STORE}: ", said)
+        self.assertNotIn("No faults", said)
+
     def test_a_stalled_disk_is_named_and_this_host_is_not_given_up(self):
         a = self.host("a")
         a.sh(f"""set -e; truncate -s 2G /run/card; mkfs.ext4 -q -E lazy_journal_init /run/card
@@ -84,6 +95,20 @@ class Files(lan.TestCase):
                 self.assertIn(name, fault["fault"])
         self.follow(a, "host-stopped")
         b.await_health()
+
+    def test_a_damaged_record_has_one_fix_and_the_servers_are_still_listed(self):
+        a, = self.cluster("a")
+        a.write("kept")
+        record = f"{HOME}/cluster.json"
+        # A running server soon writes the file again, so only `status` gets the damaged one.
+        said = a.sh("echo { >damaged; unshare --mount sh -c "
+                    f"'mount --bind damaged {record}; pintle-kube status'", 1)
+        self.assertRegex(said, r"\na +server +leader ")
+        a.systemctl("stop")
+        a.sh(f"cp damaged {record}")
+        self.assertEqual(self.follow(a, "file-unreadable")["fault"], f"{record} is damaged")
+        a.await_health()
+        self.assertTrue(a.has("kept"))
 
     def test_a_restore_replaces_it(self):
         a, = self.cluster("a", flags="--name=own")

@@ -132,8 +132,9 @@ class Host(Machine):
         if "belongs to no cluster" in done.stderr:
             return []
         assert done.stdout.startswith("{"), f"{self.name}: status: {done.stdout}{done.stderr}"
-        self.last_faults = json.loads(done.stdout)["faults"]
-        assert done.returncode == bool(self.last_faults), done
+        report = json.loads(done.stdout)
+        self.last_faults = report["faults"]
+        assert done.returncode == (1 if self.last_faults else 7 * bool(report.get("unchecked"))), done
         return [fault for fault in self.last_faults
                 if kind in (None, fault["kind"]) and about in (None, fault["host"])]
 

@@ -79,7 +79,7 @@ class Host:
     def status(self):
         done = subprocess.run(self.words("status", "-o", "json"), capture_output=True, check=False)
         report = json.loads(done.stdout)
-        assert done.returncode == bool(report["faults"]), done
+        assert done.returncode == (1 if report["faults"] else 7 * bool(report["unchecked"])), done
         return report
 
     def await_roles(self, **roles):

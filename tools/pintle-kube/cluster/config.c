@@ -1,5 +1,8 @@
 /* config.c - from a command's flags to what cluster/system takes. */
+#include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <unistd.h>
 
 #include "base/files.h"
 #include "base/ip.h"
@@ -8,6 +11,29 @@
 #include "tools/pintle-kube/cluster/commands.h"
 
 const struct option_group datadir_options = {.flags = directory_flags};
+
+static bool is_denied(const char *path, int mode)
+{
+    return access(path, mode) != 0 && errno == EACCES;
+}
+
+/* Without this check, each file that the user may not read would look like a damaged one. */
+void datadir_require_access(const struct flag_set *flags)
+{
+    struct arena *a = flags->arena;
+    const char *directory = flag_text(flags, OPT_DATA_DIR);
+    if (geteuid() == 0 || directory[0] == '\0') {
+        return;
+    }
+    char *nearest = str_copy(a, directory); /* a missing directory would be created there */
+    while (!files_exist(nearest) && !str_in(nearest, STRINGS(".", "/"))) {
+        nearest = str_copy(a, dirname(nearest));
+    }
+    if (is_denied(nearest, W_OK | X_OK) ||
+        is_denied(path_join(a, directory, DATADIR_RECORD), R_OK)) {
+        options_fail("this user may not use %s: run the command with sudo", directory);
+    }
+}
 
 static const char *given_text(const struct flag_set *flags, const struct flag_key *key)
 {

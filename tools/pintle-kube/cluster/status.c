@@ -4,11 +4,13 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/words.h"
 #include "cluster/keys/rotation.h"
 #include "cluster/status/act/inspect.h"
 #include "tools/cli/table.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
+#define EXIT_UNCHECKED 7                 /* as that of `pintlectl status` */
 #define TIME_MAX_S INT64_C(253402300799) /* the end of the year 9999; a later one is left out */
 
 static void set_time(struct arena *a, struct val *map, const char *key, int64_t time_s)
@@ -155,6 +157,7 @@ static struct val *tree_of(struct arena *a, const struct cluster_facts *facts,
         val_set_str(a, warning, "warning", w->text);
         val_set_str(a, warning, "fix", w->fix);
     }
+    val_add(tree, "unchecked", words_of(a, found->unchecked));
     val_set_bool(a, tree, "quorum", found->quorum == QUORUM_YES);
     val_set_bool(a, tree, "quorumKnown", found->quorum != QUORUM_UNKNOWN);
     val_set_int(a, tree, "voters", (int64_t)found->n_voters);
@@ -290,7 +293,10 @@ static void print_text(struct arena *a, const struct val *tree, const struct dia
     }
     print_advice(a, val_at(tree, "faults"), "Fault", "fault");
     print_advice(a, val_at(tree, "warnings"), "Warning", "warning");
-    printf("%s", val_count(tree, "faults") == 0 ? "No faults.\n" : "");
+    STRINGS_EACH (text, found->unchecked) {
+        printf("\nNot checked: %s\n", printable(a, *text));
+    }
+    printf("%s", found->n_faults == 0 && found->unchecked == NULL ? "No faults.\n" : "");
 }
 
 void status_print_volume(struct arena *a, const struct volume_facts *volume, const char *remark)
@@ -335,7 +341,7 @@ static void run_status(struct program *p)
     } else {
         print_text(a, tree, &found);
     }
-    p->exit_status = found.n_faults > 0;
+    p->exit_status = found.n_faults > 0 ? 1 : found.unchecked != NULL ? EXIT_UNCHECKED : 0;
 }
 
 static const struct option_group own_options = {.flags = status_flags};

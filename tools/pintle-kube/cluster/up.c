@@ -9,6 +9,7 @@
 #include "api/kube/object/names.h"
 #include "base/files.h"
 #include "base/linked.h"
+#include "base/shell_word.h"
 #include "cluster/host/act/address.h"
 #include "cluster/host/act/service.h"
 #include "cluster/host/act/state_files.h"
@@ -99,6 +100,7 @@ static void merge_flags(struct flag_set *set)
         words = kept_flags_merge(a, words_of_file(set, option_text(set, OPT_CONFIG)), words);
     }
     const struct flag_set *given = options_like(set, words);
+    datadir_require_access(given);
     const char *const *unset = option_list(given, OPT_UNSET);
     STRINGS_EACH (key, unset) {
         if (!flags_find(set, kept_flag_name(a, *key), &(size_t){0})) {
@@ -319,7 +321,8 @@ static void print_volumes(struct program *p, const struct up_work *work)
 static void print_success(struct program *p, const struct up_work *work)
 {
     bool is_server = work->plan->is_server;
-    const char *kubeconfig = datadir_path(p->arena, &p->host, "admin.kubeconfig");
+    const char *kubeconfig =
+        shell_word(p->arena, datadir_path(p->arena, &p->host, "admin.kubeconfig"));
     printf("The %s %s is up, and starts with this host.\n%s", is_server ? "server" : "worker",
            work->facts->request.name, up_smoke_test_remarks(p->arena, work->findings, false));
     print_volumes(p, work);

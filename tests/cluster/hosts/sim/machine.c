@@ -76,7 +76,8 @@ SIMULATE(pthread_create, int, pthread_t *thread, const pthread_attr_t *attribute
     return EAGAIN;
 }
 
-SIMULATE(inspect_disks, struct disk_failure, struct arena *a, const struct host *host)
+SIMULATE(inspect_disks, struct disk_failure, struct arena *a, const struct host *host,
+         const char *const **unchecked)
 {
     return (struct disk_failure){0};
 }
