@@ -65,12 +65,13 @@ size_t manifests_apply(struct manifests *m, const struct host *host, struct task
             struct val *object = val_detach_after(m->objects, NULL);
             fatal = *host->stopping ? "`up` was interrupted" : fatal;
             s.silence = str_or(fatal, s.silence);
+            s.is_export = dict_get(&m->exports, manifest_identity(scratch, object)) != NULL;
             const struct api_reply reply = apply_after_volumes(&s, object, &volume_code);
             if (reply.error == NULL) {
                 VAL_EACH (warning, s.warnings) {
                     words_add(a, m->warnings, manifest_line(scratch, object, warning->string));
                 }
-                n_applied++;
+                n_applied += reply.code != 409;
                 success_ms = loop_now_ms(host->loop);
             } else if (fatal != NULL || patience_ms(reply) == 0) {
                 words_add(a, m->errors, manifest_line(scratch, object, reply.error));

@@ -11,8 +11,9 @@
 #include "cluster/host/act/host.h"
 #include "cluster/manifests/objects.h"
 
-/* Returns how many objects were applied. Each of the others gets a line in m->errors. It also fills
- * m->warnings. */
+/* Returns how many objects were applied. Each of the others gets a line in m->errors, or in
+ * m->warnings if it is an export that conflicts with the cluster. The server's warnings about the
+ * applied objects go there too. */
 size_t manifests_apply(struct manifests *m, const struct host *host, struct task *task);
 
 #endif

@@ -76,13 +76,29 @@ static void remove_progress(struct val *object, bool is_exported)
     }
 }
 
-const char *export_remove_marks(struct val *object)
+/* Makes the status field `name` the only source of a snapshot, or of its content. With a volume as
+ * its source, the snapshot would be taken again, of today's data. */
+static void keep_snapshot(struct arena *a, struct val *object, const char *name, const char *source)
+{
+    const char *taken = val_get_str(val_get(object, "status"), name);
+    if (taken != NULL && str_starts(val_str(object, "apiVersion"), "snapshot.storage.k8s.io/")) {
+        val_set_str(a, val_set(a, object, "spec.source", val_new_map(a)), source, taken);
+    }
+}
+
+bool export_has_marks(const struct val *object)
+{
+    return val_has(object, "metadata.uid") || val_has(object, "metadata.resourceVersion") ||
+           val_has(object, "metadata.creationTimestamp");
+}
+
+const char *export_remove_marks(struct arena *a, struct val *object)
 {
     const struct kube_type *type = manifest_type(object);
     struct val *metadata = val_get(object, "metadata");
-    /* People trim exports by hand, so any one of these fields counts as a sign of an export. */
-    bool is_exported = val_has(metadata, "uid") || val_has(metadata, "resourceVersion") ||
-                       val_has(metadata, "creationTimestamp");
+    bool is_exported = export_has_marks(object);
+    keep_snapshot(a, object, "boundVolumeSnapshotContentName", "volumeSnapshotContentName");
+    keep_snapshot(a, object, "snapshotHandle", "snapshotHandle");
     /* A Service's address is dropped only from an object with a UID. Without one, the user may have
      * chosen the address. */
     if (val_has(metadata, "uid")) {

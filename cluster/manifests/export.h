@@ -11,8 +11,10 @@
 
 #include "api/kube/object/val.h"
 
+/* People trim exports by hand, so any one of three fields counts as a sign of an export. */
+bool export_has_marks(const struct val *object);
 /* Returns NULL, or a note for the user. A claim keeps its volumeName, and also the annotation that
  * says that a controller chose that volume. send.c reads that annotation, and then removes it. */
-const char *export_remove_marks(struct val *object);
+const char *export_remove_marks(struct arena *a, struct val *object);
 
 #endif

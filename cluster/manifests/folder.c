@@ -107,7 +107,7 @@ const char *manifests_read(struct manifests *m, const char *path)
                           MANIFESTS_MIB_MAX, MANIFESTS_ENTRIES_MAX);
     }
     manifests_order(m);
-    if (m->objects->len == 0) {
+    if (m->objects->len == 0 && m->n_left_out == 0) {
         words_addf(a, m->notes, "%s: no .yaml, .yml or .json file there has an object", path);
     }
     return m->objects->len == 0 && m->errors->len > 0 ? words_join(a, m->errors, "\n") : NULL;

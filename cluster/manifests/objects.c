@@ -7,6 +7,7 @@
 #include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "cluster/manifests/export.h"
+#include "cluster/manifests/finished.h"
 
 /* The order in which objects are applied. A claim that names its volume comes before those that
  * would take any free one. A webhook comes after the workload that serves it, and before the custom
@@ -29,7 +30,8 @@ struct manifests *manifests_create(struct arena *a)
                                 .objects = val_new_list(a),
                                 .errors = val_new_list(a),
                                 .notes = val_new_list(a),
-                                .warnings = val_new_list(a)};
+                                .warnings = val_new_list(a),
+                                .exports.arena = a};
     return arena_dup(a, &m, sizeof(m));
 }
 
@@ -106,13 +108,6 @@ static void add_document(struct manifests *m, const char *path, struct val *docu
         return;
     }
     val_push(m->objects, val_name(a, document, slice_str(path)));
-    const char *note = export_remove_marks(document);
-    if (note != NULL) {
-        words_add(a, m->notes, manifest_line(a, document, note));
-    }
-    if (manifest_type(document) == KUBE_TYPE(core_v1_Secret)) {
-        fold_string_data(a, document);
-    }
 }
 
 /* JSON is tried first, because the YAML parser does not take JSON's escapes for surrogate pairs. */
@@ -150,26 +145,27 @@ static int by_stage(const struct val *x, const struct val *y)
     return (int)stage_of(x) - (int)stage_of(y);
 }
 
-static struct slice identity_of(struct arena *a, const struct val *object)
-{
-    const char *version = val_str(object, "apiVersion");
-    const char *namespace = meta_namespace(object);
-    return slice_str(str_printf(a, "%.*s/%s/%s/%s", (int)strcspn(version, "/"), version,
-                                val_str(object, "kind"),
-                                str_eq(namespace, "default") ? "" : namespace, meta_name(object)));
-}
-
 /* If the files have two different versions of an object, neither is applied, because they would
  * undo each other at every run. */
 void manifests_order(struct manifests *m)
 {
     struct arena *a = m->arena;
     struct dict first = {.arena = a};
-    struct dict left_out = {.arena = a};
     struct val *all = m->objects;
     m->may_lack_storage = m->errors->len > 0;
+    struct dict left_out = finished_find(m);
     VAL_EACH (object, all) {
-        const struct slice identity = identity_of(a, object);
+        const struct slice identity = manifest_identity(a, object);
+        if (export_has_marks(object)) {
+            dict_add(&m->exports, identity);
+        }
+        const char *note = export_remove_marks(a, object);
+        if (note != NULL && dict_get(&left_out, identity) == NULL) {
+            words_add(a, m->notes, manifest_line(a, object, note));
+        }
+        if (manifest_type(object) == KUBE_TYPE(core_v1_Secret)) {
+            fold_string_data(a, object);
+        }
         const struct val *other = dict_get(&first, identity);
         if (other == NULL) {
             dict_put(&first, identity, object);
@@ -184,11 +180,24 @@ void manifests_order(struct manifests *m)
     m->objects = val_new_list(a);
     while (val_first(all) != NULL) {
         struct val *object = val_detach_after(all, NULL);
-        if (dict_add(&left_out, identity_of(a, object))) {
+        if (dict_add(&left_out, manifest_identity(a, object))) {
             val_push(m->objects, object);
         }
     }
     val_sort(m->objects, by_stage);
+}
+
+struct slice manifest_key(struct arena *a, const char *version, const char *kind,
+                          const char *namespace, const char *name)
+{
+    return slice_str(str_printf(a, "%.*s/%s/%s/%s", (int)strcspn(version, "/"), version, kind,
+                                str_eq(namespace, "default") ? "" : namespace, name));
+}
+
+struct slice manifest_identity(struct arena *a, const struct val *object)
+{
+    return manifest_key(a, val_str(object, "apiVersion"), val_str(object, "kind"),
+                        meta_namespace(object), meta_name(object));
 }
 
 const struct kube_type *manifest_type(const struct val *object)

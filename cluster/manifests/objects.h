@@ -15,16 +15,23 @@ struct manifests {
     struct arena *arena;
     struct val *objects;        /* a list; the key of each object is the path of its file */
     struct val *errors, *notes; /* lists of lines, which begin with a path */
-    struct val *warnings;       /* likewise, about objects that were applied */
+    struct val *warnings;       /* likewise, about objects that have not failed */
+    struct dict exports;        /* the manifest_identity of each object from `kubectl get` */
+    size_t n_left_out;          /* objects that need not be applied; each has a note */
     bool may_lack_storage;      /* an error in the files may have dropped a volume or a claim */
 };
 
 struct manifests *manifests_create(struct arena *a);
 /* Add the objects of one file of YAML or JSON. `text` is UTF-8. */
 void manifests_add(struct manifests *m, const char *path, struct slice text);
-/* Call it after the last file. It sorts the objects, and drops duplicates. */
+/* Call it after the last file. It drops duplicates and what finished.h finds, removes the marks of
+ * exports, and sorts the objects. */
 void manifests_order(struct manifests *m);
 
+/* A key that all versions of one object share, from a reference or from the object. */
+struct slice manifest_key(struct arena *a, const char *version, const char *kind,
+                          const char *namespace, const char *name);
+struct slice manifest_identity(struct arena *a, const struct val *object);
 /* The object's type; NULL unless its kind is built in. */
 const struct kube_type *manifest_type(const struct val *object);
 /* The volume that a PersistentVolumeClaim names. NULL if it names none, and for other kinds. */

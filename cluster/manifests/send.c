@@ -52,8 +52,8 @@ static struct api_reply call(struct sender *s, const char *method, const char *p
     struct bytes target = {0};
     url_escape(&target, slice_str(path), URL_PATH);
     if (body != NULL) {
-        bytes_add_str(&target,
-                      str_eq(str_or(media, ""), MEDIA_APPLY) ? QUERY "&force=true" : QUERY);
+        bool forces = str_eq(str_or(media, ""), MEDIA_APPLY) && !s->is_export;
+        bytes_add_str(&target, forces ? QUERY "&force=true" : QUERY);
         request.body = kube_json_encode(s->arena, body, NULL);
     }
     request.path = str_take_bytes(s->arena, &target);
@@ -132,6 +132,13 @@ static struct api_reply write_object(struct sender *s, const char *collection, c
                                      const struct val *live, const struct val *config)
 {
     struct api_reply reply = call(s, "PATCH", path, MEDIA_APPLY, config);
+    if (reply.code == 409 && str_starts(reply.error, "Apply failed")) {
+        words_add(s->arena, s->warnings,
+                  "not applied, because the cluster has other values than this export. To "
+                  "overwrite them, use `kubectl edit`, or remove uid, resourceVersion and "
+                  "creationTimestamp from the file");
+        return (struct api_reply){.object = val_clone(s->arena, live), .code = 409};
+    }
     if (!sender_is_refusal(reply)) {
         return reply;
     }

@@ -11,6 +11,7 @@ from rigs.workloads import WEBHOOKS, dead_webhook
 
 MAPS = f"{DEFAULT}/configmaps"
 CLAIMS = f"{DEFAULT}/persistentvolumeclaims"
+VOLUMES = "/api/v1/persistentvolumes"
 WEB = "/apis/apps/v1/namespaces/default/deployments/web"
 STORAGE = {"storageClassName": "manual", "accessModes": ["ReadWriteOnce"]}
 RECREATE = {"type": "Recreate"}
@@ -58,9 +59,16 @@ def deployment(container=None, metadata=None, **spec):
         "template": {"metadata": {"labels": {"app": "web"}}, "spec": pod}})
 
 
-def disk(name):
+def disk(name, **spec):
     return thing("PersistentVolume", name, spec={
-        **STORAGE, "capacity": {"storage": "1Gi"}, "hostPath": {"path": f"/{name}"}})
+        **STORAGE, "capacity": {"storage": "1Gi"}, "hostPath": {"path": f"/{name}"}, **spec})
+
+
+def used_disk(name, phase, **spec):
+    """An export of a volume that has been bound to a claim with the name `a`."""
+    reference = {"namespace": "default", "name": "a", "uid": f"claim-of-{name}"}
+    return disk(name, claimRef=reference, **spec) | {
+        "metadata": {"name": name, "uid": name}, "status": {"phase": phase}}
 
 
 def claim(name, volume=None):
@@ -241,12 +249,34 @@ class Exports(Site):
         self.assertRegex(said, "Claim a: it might get an empty volume or another's")
         self.assertEqual(self.a.get(CLAIMS)["items"], [])
 
+    def test_a_claim_does_not_get_the_volume_of_its_predecessor(self):
+        said = self.apply(used_disk("old", "Bound"), used_disk("new", "Bound"), claim("a"),
+                          status=1)
+        self.assertIn("PersistentVolume old: it names the same claim as new", said)
+        self.assertEqual([self.a.get(path)["items"] for path in (CLAIMS, VOLUMES)], [[], []])
+        said = self.apply(used_disk("old", "Released"), used_disk("new", "Bound"), claim("a"))
+        self.assertRegex(said, "(?s)Volume old: left out, because it was Released.*left out: 1")
+        self.assertEqual(self.volume_of("a"), "new")
+        self.assertEqual(self.a.call("GET", f"{VOLUMES}/old")[0], 404)
+
+    def test_an_export_does_not_revert_a_later_change(self):
+        def texts():
+            return [self.a.get(f"{MAPS}/{name}")["data"]["text"] for name in ("changed", "edited")]
+
+        self.apply(tree("changed", uid="1"), tree("edited", uid="2"))
+        self.a.api.ok("PATCH", f"{MAPS}/changed", {"data": {"text": "in the cluster"}})
+        edited = tree("edited", uid="2") | {"data": {"text": "in the file"}}
+        said = self.apply(tree("changed", uid="1"), edited)
+        self.assertRegex(said, "Warning: .*ConfigMap changed: not applied.*\nObjects applied: 1\n")
+        self.assertEqual(texts(), ["in the cluster", "in the file"])
+        self.apply(tree("changed"))
+        self.assertEqual(texts()[0], TEXT)
+
     def test_only_an_export_loses_its_finalizers(self):
         held = {"finalizers": ["example.com/cleanup"]}
-        deleted = {"creationTimestamp": "2026-01-01T00:00:00Z", **held,
-                   "deletionTimestamp": "2026-01-02T00:00:00Z", "deletionGracePeriodSeconds": 0}
+        marks = {"creationTimestamp": "2026-01-01T00:00:00Z", **held}
         for _ in range(2):
-            self.apply(tree("own", **held), tree("exported", **deleted))
+            self.apply(tree("own", **held), tree("exported", **marks))
         self.assertEqual([self.a.get(f"{MAPS}/{name}")["metadata"].get("finalizers")
                           for name in ("own", "exported")], [held["finalizers"], None])
 
@@ -313,6 +343,23 @@ class RefusedApplies(Site):
 
 
 class Upgrade(Site):
+
+    def test_objects_that_are_now_left_out_stay_as_they_are(self):
+        policy = {"persistentVolumeReclaimPolicy": "Delete"}
+        # This is what release 0.7 has made of the export below.
+        self.apply(disk("old", claimRef={"namespace": "default", "name": "a"}, **policy),
+                   claim("a"), tree("gone"))
+        self.assertEqual(self.volume_of("a"), "old")
+        paths = f"{VOLUMES}/old", f"{CLAIMS}/a", f"{MAPS}/gone"
+        before = [self.a.api.ok("GET", path) for path in paths]
+        said = self.apply(used_disk("old", "Released", **policy), claim("a"),
+                          tree("gone", uid="1", deletionTimestamp="2026-01-02T00:00:00Z"))
+        self.assertIn("Objects left out: 2.", said)
+        for path, former in zip(paths, before):
+            now = self.a.api.ok("GET", path)
+            self.assertEqual(now | {"metadata": now["metadata"]["uid"]},
+                             former | {"metadata": former["metadata"]["uid"]})
+            self.assertNotIn("deletionTimestamp", now["metadata"])
 
     def test_objects_that_were_applied_unedited(self):
         def folder(users, **spec):

@@ -52,6 +52,9 @@ void up_manifests_finish(struct program *p, struct manifests *m)
         }
         printf("Objects applied: %zu\n", n_applied);
     }
+    if (m->n_left_out > 0) {
+        printf("Objects left out: %zu. The notes above say why.\n", m->n_left_out);
+    }
     (void)fflush(stdout);
     if (m->errors->len > 0) {
         options_fail("--manifests: correct the following, and run the same command again:\n  %s",
