@@ -116,7 +116,7 @@ add_custom_command(OUTPUT ${page_source} DEPENDS ${page_files} cmake/embed.cmake
 target_sources(pintlectl PRIVATE ${page_source})
 pintle_library(utl            DIR tools/pintleutl
   DEPS pintle_proto pintle_wal pintle_engine pintle_raft_member pintle_cli pintle_migrate pintle_backup
-       pintle_s3 pintle_offsite pintle_member_settings PkgConfig::CRYPTO)
+       pintle_s3 pintle_offsite pintle_member_settings pintle_tls PkgConfig::CRYPTO)
 add_executable(pintleutl tools/pintleutl/main.c)
 pintle_settings(pintleutl)
 target_link_libraries(pintleutl PRIVATE pintle_utl)

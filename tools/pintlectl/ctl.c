@@ -177,6 +177,23 @@ void ctl_split_user(struct ctl *ctl, const char *user, const char *password, con
     }
 }
 
+/* The value of --user, or else the line NAME:PASSWORD of the file in PINTLE_USER_FILE. The chart's
+ * pods always name that file, but write it only if their store has a generated password. */
+static const char *user_of(struct ctl *ctl)
+{
+    const char *user = flag_text(&ctl->flags, OPT_USER);
+    const char *path = str_or(getenv("PINTLE_USER_FILE"), "");
+    if (*user != '\0' || *path == '\0' || !files_exist(path)) {
+        return user;
+    }
+    const char *error = NULL;
+    user = file_read_text(ctl->arena, path, &error);
+    if (error != NULL) {
+        ctl_fail(EXIT_BAD_ARGS, "PINTLE_USER_FILE: %s", error);
+    }
+    return str_trim(ctl->arena, user);
+}
+
 /* On a host of `pintle up`, root's certificate is the default. It is shown only to the members in
  * the host's record, and never to another endpoint. */
 static void use_local_host(struct ctl *ctl)
@@ -274,8 +291,8 @@ void ctl_configure(struct ctl *ctl)
     if (*token != '\0') {
         ctl->options.token = token;
     } else {
-        ctl_split_user(ctl, flag_text(&ctl->flags, OPT_USER), flag_text(&ctl->flags, OPT_PASSWORD),
-                       "Password: ", &ctl->options);
+        ctl_split_user(ctl, user_of(ctl), flag_text(&ctl->flags, OPT_PASSWORD), "Password: ",
+                       &ctl->options);
     }
     set_format(ctl);
     /* Who wants secure servers of a domain alone wants TLS with those of --endpoints, too, which

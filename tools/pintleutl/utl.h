@@ -93,6 +93,7 @@ int export_run(struct utl *u);
 int dump_log_run(struct utl *u);
 int dump_store_run(struct utl *u);
 int check_files_run(struct utl *u);
+int peer_certificate_run(struct utl *u);
 int recover_run(struct utl *u);
 int usage_file_run(struct utl *u);
 int version_run(struct utl *u);
