@@ -32,6 +32,8 @@ static const struct {
     {"pintle_backup_last_success_timestamp_seconds", FIELD(backup_s)},
     {"pintle_wal_recent_sync_seconds", FIELD(recent_sync_s)},
     {"pintle_certificate_renewal_enabled", FIELD(renews_certificates)},
+    {"pintle_port_open{port=\"client\"}", FIELD(client_port_open)},
+    {"pintle_port_open{port=\"peer\"}", FIELD(peer_port_open)},
     {BUCKET_SERIES "lag_seconds", FIELD(bucket.lag_s)},
     {BUCKET_SERIES "span_end_revision", FIELD(bucket.end_revision)},
     {BUCKET_SERIES "span_start_revision", FIELD(bucket_first_revision)},

@@ -68,6 +68,7 @@ struct metric_facts {
     double quota_bytes, used_bytes, plain_bytes;
     double backup_s, recent_sync_s;
     double renews_certificates; /* 1 for a member of `pintle up` */
+    double client_port_open, peer_port_open;
     /* The URLs of the members that a restore has left behind, each followed by a space. */
     char former_urls[FACTS_FORMER_BYTES];
     struct bucket_opinion bucket;

@@ -634,6 +634,30 @@ static void check_bucket(struct judge *j, const struct bucket_verdict *b)
     }
 }
 
+/* One open member exposes the whole store, so each port is reported once. */
+static void check_open_ports(struct judge *j)
+{
+    bool client_is_open = false;
+    bool peer_is_open = false;
+    EACH_MEMBER (m, j->view) {
+        client_is_open |= m->metrics != NULL && m->metrics->client_port_open > 0;
+        peer_is_open |= m->metrics != NULL && m->metrics->peer_port_open > 0;
+    }
+    if (client_is_open) {
+        FAULT(
+            "client-port-open", STORE_WARN, "The client port is open to every pod",
+            "It asks for no login, so any pod can read and change every key.",
+            "Name the clients' namespaces in the chart's value networkPolicy.clientNamespaces, or "
+            "add a password (\"Close an open store\" in docs/chart.md).");
+    }
+    if (peer_is_open) {
+        FAULT("peer-port-open", STORE_WARN, "The peer port is open to every pod",
+              "It asks for no certificate, so any pod can act as a member.",
+              "Set the chart's value networkPolicy.enabled to true (\"Close an open store\" in "
+              "docs/chart.md).");
+    }
+}
+
 static void report_leaderless(struct judge *j)
 {
     const char *const *absent = NULL;
@@ -680,6 +704,7 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
         }
     }
     j->member = NULL;
+    check_open_ports(j);
     check_bucket(j, &view->bucket);
     for (size_t i = 0; view->facts->n_members > 0 && i < view->facts->n_endpoints; i++) {
         if (view->facts->endpoints[i].advertised[0] == '\0') {

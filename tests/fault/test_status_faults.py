@@ -123,6 +123,19 @@ class Short(Case):
         self.renew(authority, 31)
         authority.make(member.name, days=31)
 
+    @causes("client-port-open", "peer-port-open")
+    def test_exposed_ports_that_ask_for_nothing(self):
+        member, = self.start(1, "--exposed-ports=client,peer")
+        self.wait_fault("client-port-open")
+        for command in "user add root:secret", "user grant-role root root", "auth enable":
+            self.assertEqual(self.ctl(*command.split()).returncode, 0)
+        self.flags += ["--user=root:secret"]
+        self.wait(lambda report: [f["kind"] for f in report["faults"]] == ["peer-port-open"], "one")
+        self.wait_fault("peer-port-open")
+        member.stop()
+        member.flags += ["--exposed-ports=client"]
+        boot(member)
+
     @causes("no-compaction", "quota-near", "quota-reached")
     def test_a_store_that_fills_up(self):
         member, = self.start(1, "--quota-backend-bytes=4000000", "--auto-defrag=false")

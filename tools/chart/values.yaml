@@ -32,12 +32,23 @@ tls:
   clientSecret: ""
   requireClientCertificate: true
   peerSecret: ""
+  # Without peerSecret, the founders of a store make their own peer certificates.
+  # It has no effect on a store that exists.
+  generatePeer: true
 
-# A Secret with the password of the user root. A new, empty cluster then demands a login.
-# In an existing store, enable authentication first.
 auth:
+  # A Secret with the password of the user root. In an existing store, enable authentication first.
   secret: ""
   key: password
+  # Without that Secret, a new, empty store gets a random password, in NAME-generated-password.
+  # It has no effect on a store that exists.
+  generate: true
+
+# It admits only members to the peer port, and every pod to the metrics port.
+networkPolicy:
+  enabled: true
+  # The namespaces whose pods may reach the client port. If none is named, all may.
+  clientNamespaces: []
 
 backup:
   # s3://BUCKET/PREFIX?OPTIONS

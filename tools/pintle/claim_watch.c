@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "engine/auth.h"
 #include "raft/member/owner.h"
 #include "tools/pintle/certificate_watch.h"
 #include "tools/pintle/find_peers.h"
@@ -136,10 +137,34 @@ static void look_at_certificates(struct claim_watch *w)
     certificate_watch_look(&w->certificates, &s->config, &s->tls, s->metrics, now_s);
 }
 
+/* A member without a leader may not have learned yet that authentication is on, so it keeps its
+ * last verdict. */
+static void look_at_exposed_ports(struct server *s)
+{
+    const struct flag_set *flags = &s->config.flags;
+    const char *exposed = flag_text(flags, OPT_EXPOSED_PORTS);
+    if (*exposed == '\0' || member_status(s->member).leader == 0) {
+        return;
+    }
+    bool client_is_open = strstr(exposed, "client") != NULL &&
+                          !flag_yes(flags, OPT_CLIENT_CERT_AUTH) &&
+                          !auth_enabled(engine_auth(member_engine(s->member)));
+    bool peer_is_open =
+        strstr(exposed, "peer") != NULL && !flag_yes(flags, OPT_PEER_CLIENT_CERT_AUTH);
+    for (int is_peer = 0; is_peer < 2; is_peer++) {
+        gauge_set(
+            metrics_gauge(s->metrics, "pintle_port_open",
+                          "1 while a port of --exposed-ports asks for no login or certificate.",
+                          is_peer ? "port=\"peer\"" : "port=\"client\""),
+            is_peer ? peer_is_open : client_is_open);
+    }
+}
+
 static void look(struct claim_watch *w)
 {
     struct server *s = w->server;
     look_at_certificates(w);
+    look_at_exposed_ports(s);
     size_t n = 0;
     struct member_info *members = engine_members(member_engine(s->member), &n);
     const struct member_info *self = owner_find(members, n, s->origin.member_id);

@@ -1,4 +1,5 @@
 """What the tests of the store's chart in real pods share."""
+import base64
 import functools
 import sys
 
@@ -54,6 +55,10 @@ class TestCase(addon.TestCase):
         names = [f"{name}-{number}" for number in range(count)]
         self.wait(lambda: self.server.ready(f"{DEFAULT}/pods") == names, f"{names} to be ready")
         return names
+
+    def password(self, name="store"):
+        secret = self.server.get(f"{DEFAULT}/secrets/{name}-generated-password")
+        return base64.b64decode(secret["data"]["password"]).decode()
 
     def assert_kept(self, count=3, name="store"):
         for pod in self.await_members(count, name):

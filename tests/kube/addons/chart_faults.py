@@ -26,7 +26,7 @@ from rigs.workloads import socket_in
 SECONDS = int(os.environ.get("PINTLE_SECONDS", 1800))
 MEMBERS = "store-0", "store-1", "store-2"
 CALL_S, PAUSE_S = 10, 0.4
-VALUES = "--set tls.peerSecret=peer,livenessSeconds=30"
+VALUES = "--set livenessSeconds=30"
 
 
 def encoded(text):
@@ -52,7 +52,8 @@ class Faults(chart.TestCase):
             if address := self.addresses.get(target):
                 link.sock.settimeout(CALL_S)
                 link.sock.connect((address, port))
-                link.request("POST" if body else "GET", path, body and json.dumps(body))
+                link.request("POST" if body else "GET", path, body and json.dumps(body),
+                             self.login)
                 if (response := link.getresponse()).status == 200:
                     return response.read().decode()
         self.addresses[target] = self.look_up(target)
@@ -151,14 +152,19 @@ class Faults(chart.TestCase):
         self.restrict()
         for host in workers:
             store_images.give(host, "pintle")
-        self.sh(f"""kubectl cordon {server.name}
-            kubectl create secret generic peer --from-file=ca.crt=peer-ca.crt \
-              --from-file=tls.crt=peer.crt --from-file=tls.key=peer.key
-            helm install store {chart.CHART} {VALUES}""")
+        self.sh(f"kubectl cordon {server.name}; helm install store {chart.CHART} {VALUES}")
+        self.await_members()
+
+    def log_in(self):
+        """The one token has to outlive every fault."""
+        self.login, root = {}, {"name": "root", "password": self.password()}
+        text = self.wait(lambda: self.ask("service", 2379, "/v3/auth/authenticate", root), "login")
+        self.login = {"Authorization": json.loads(text)["token"]}
 
     def test_no_write_is_lost_and_no_second_cluster_serves(self):
         self.install()
         self.addresses, self.written, self.histories = {}, [], set()
+        self.log_in()
         self.ended, self.unanswered, done = threading.Event(), collections.Counter(), []
         pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(len(MEMBERS) + 1))
         self.addCleanup(self.ended.set)

@@ -1,6 +1,15 @@
 """The commands of the README and of docs/chart.md, with the real image, on one host."""
+import base64
+import concurrent.futures
+import contextlib
+import http.client
+import itertools
+import json
 import shlex
+import shutil
 import subprocess
+import threading
+import types
 
 import addon
 import chart
@@ -10,6 +19,9 @@ from fixtures.bucket import KEY_ID, SECRET, S3Server, age_keygen
 from rigs.chart_pods import released_chart
 from rigs.harness import BINARY_DIR, ROOT
 from rigs.image_servers import ROUTER
+from rigs.node_host import DEFAULT
+from rigs.workloads import Pod, reaches, socket_in
+import releases
 
 ETCD = programs.debian("etcd-server", "etcd-client") + "/usr/bin"
 # It runs as root, with short peer URLs and the data at the top of its volume.
@@ -52,6 +64,19 @@ class RouterBucket(S3Server):
         return [*super().flags(), "-s3.ip.bind=0.0.0.0"]
 
 
+def put(network, address, key):
+    """The HTTP status of a write without a login from that network, or None without an answer."""
+    link = http.client.HTTPConnection("store")
+    link.sock = socket_in(network)
+    with contextlib.closing(link), contextlib.suppress(OSError, http.client.HTTPException):
+        link.sock.settimeout(10)
+        link.sock.connect((address, 2379))
+        link.request("POST", "/v3/kv/put",
+                     json.dumps({"key": base64.b64encode(key.encode()).decode()}))
+        return link.getresponse().status
+    return None
+
+
 class Guide(chart.TestCase):
     images = [programs.image("etcd", {"/usr/bin": ETCD}, "/usr/bin/etcd")]
 
@@ -65,6 +90,107 @@ class Guide(chart.TestCase):
             "helm install", "helm install --set oneMemberPerNode=false,livenessSeconds=10")
         return self.sh("".join(f"{name}={shlex.quote(text)}\n" for name, text in variables.items())
                        + script)
+
+    def stranger(self, namespace):
+        """The network of a pod in a new namespace."""
+        self.sh(f"kubectl create namespace {namespace}")
+        self.wait(lambda: self.sh(f"kubectl -n {namespace} get serviceaccount default"), namespace)
+        pod = Pod(self.server, "client", node=self.server, namespace=namespace).running()
+        return types.SimpleNamespace(network=pod.network)
+
+    def await_ports(self, place, wanted):
+        """Waits until that place reaches exactly these ports of a member."""
+        address = self.pods()["store-0"]["status"]["podIP"]
+        self.wait(lambda: [port for port in (2379, 2380, 2381) if reaches(place, address, port)]
+                  == wanted, f"the ports {wanted}")
+
+    def status(self):
+        return self.sh("kubectl exec store-0 -- pintlectl status", None)
+
+    def upgrade_under_writes(self, install, upgrade):
+        """The last release's chart and server are replaced while a pod of the namespace `shop`
+        writes without a login. Returns that pod's network."""
+        store_images.give(self.server, "pintle")
+        shutil.copy(releases.program("pintle"), f"{self.server.home}/pintle")
+        path = "/usr/local/bin:/usr/bin:/bin"
+        values = {"oneMemberPerNode": False, "image": {"tag": store_images.RELEASE},
+                  "env": {"PATH": f"/last:{path}"},
+                  "extraVolumes": [{"name": "last",
+                                    "hostPath": {"path": f"{self.server.home}/pintle"}}],
+                  "extraVolumeMounts": [{"name": "last", "mountPath": "/last/pintle"}]}
+        self.sh(f"echo '{json.dumps(values)}' >values.yaml\n"
+                + install.format(f"store {released_chart(self.server.home)} -f values.yaml"))
+        self.await_members()
+        version = "kubectl exec store-0 -- pintle --version"
+        old_version, shop = self.sh(version), self.stranger("shop")
+        self.await_ports(shop, [2379, 2380, 2381])
+        address = self.server.get(f"{DEFAULT}/services/store")["spec"]["clusterIP"]
+        written, ended = [], threading.Event()
+
+        def write():
+            for key in (f"load/{number}" for number in itertools.count()):
+                if ended.wait(0.1):
+                    return
+                status = put(shop, address, key)
+                self.assertIn(status, (200, 503, None))  # a pod may be stopping, but none refuses
+                written.extend([key] * (status == 200))
+
+        def await_writes():
+            count = len(written)
+            self.wait(lambda: len(written) > count + 3 or writer.done(), "further writes")
+
+        writer = self.enterContext(concurrent.futures.ThreadPoolExecutor(1)).submit(write)
+        self.addCleanup(ended.set)
+        await_writes()
+        before = self.pods()
+        self.sh(upgrade.format(f"store {chart.CHART} --set env.PATH={path}"))
+        for name in sorted(before, reverse=True):
+            self.wait(lambda: self.pods()[name]["metadata"]["uid"]
+                      != before[name]["metadata"]["uid"], f"a new {name}")
+            await_writes()
+        self.sh("kubectl rollout status statefulset/store")
+        await_writes()
+        ended.set()
+        writer.result()
+        stored = self.sh("kubectl exec store-0 -- pintlectl get load/ --prefix --keys-only")
+        self.assertEqual(set(written) - set(stored.split()), set())
+        self.assertNotEqual(self.sh(version), old_version)
+        self.assertEqual(self.sh("kubectl get secrets -l pintle/store -o name"), "")
+        self.await_ports(shop, [2379, 2381])
+        self.wait(lambda: "The client port is open to every pod" in self.status(), "the fault")
+        return shop
+
+    def test_the_last_release_upgrades_with_its_values_and_is_then_narrowed(self):
+        shop = self.upgrade_under_writes("helm install {}", "helm upgrade {} --reuse-values")
+        self.guide("Close an open store")
+        self.sh("kubectl rollout status statefulset/store")
+        self.await_ports(self.stranger("other"), [2381])
+        self.await_ports(shop, [2379, 2381])
+        self.assertRegex(self.status(), r"(?s)\A(?!.*open to every pod).*store-2")
+        # Only a hook that reaches the store can refuse this.
+        self.sh(f"""kubectl create secret generic store-root --from-literal=password=secret
+            helm upgrade store {chart.CHART} --reuse-values --set auth.secret=store-root""", 1)
+        self.assertIn("auth enable", self.sh("kubectl logs store-compare"))
+
+    def test_the_last_release_upgrades_by_rendered_manifests(self):
+        self.upgrade_under_writes("helm template {} | kubectl apply -f -",
+                                  "helm template {} -f values.yaml | kubectl apply -f -")
+
+    def test_a_new_store_is_closed_and_keeps_its_password_through_a_restore(self):
+        store_images.give(self.server, "pintle")
+        self.guide("Install")
+        self.sh("kubectl exec store-0 -- pintlectl put greeting hello")
+        password, other = self.guide("Log in"), self.stranger("other")
+        self.assertEqual(password, self.password())
+        self.await_ports(other, [2379, 2381])
+        self.assertEqual(put(other, self.pods()["store-0"]["status"]["podIP"], "key"), 400)
+        self.back_up_and_restore()
+        self.assertEqual(self.password(), password)
+        self.guide("Log in", 1, PASSWORD="another")
+        self.wait(lambda: self.sh("kubectl exec store-1 -- cat /tmp/chart-user") == "root:another",
+                  "the new password in a pod")
+        self.sh(f"helm uninstall store --wait; helm install store {chart.CHART} -f values.yaml")
+        self.assert_kept()
 
     def test_the_readme_and_then_other_sizes(self):
         self.restrict()
@@ -107,7 +233,7 @@ class Guide(chart.TestCase):
     def test_a_held_rollout_stops_at_one_pod_and_can_be_reverted(self):
         store_images.give(self.server, "pintle")
         sync = (f"helm template store {chart.CHART} --set oneMemberPerNode=false,auth.secret=%s"
-                " | kubectl apply -f -")
+                " --set auth.generate=false | kubectl apply -f -")
         self.sh(sync % "")
         self.await_members()
         self.sh("""kubectl exec store-0 -- pintlectl put greeting hello
@@ -139,8 +265,11 @@ class Guide(chart.TestCase):
     def test_tls_a_password_and_a_restore_from_a_bucket(self):
         self.restrict()
         store_images.give(self.server, "pintle")
-        self.guide("TLS and a password")
+        self.guide("Bring your own certificates and password")
         self.sh("kubectl exec store-0 -- pintlectl put greeting hello")
+        self.back_up_and_restore()
+
+    def back_up_and_restore(self):
         bucket = self.enterContext(RouterBucket())
         url = bucket.url("prod", endpoint=f"http://{ROUTER}:{bucket.port}")
         key, _ = age_keygen(self.server.home, "backup.key")

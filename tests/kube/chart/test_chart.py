@@ -20,11 +20,13 @@ from rigs.lan import soak
 CHART = f"{ROOT}/tools/chart"
 NO_QUORUM = "the cluster was founded before, and no member has a quorum"
 RECOVER = "bash", "/chart/member.sh", "recover"
+OPEN = {"auth": {"generate": False}, "tls": {"generatePeer": False}}
 ALL_FEATURES = {
     "replicas": 5, "tls": {"clientSecret": "client", "peerSecret": "peer"},
     "auth": {"secret": "root"}, "podMonitor": {"enabled": True, "labels": {"release": "watch"}},
     "backup": {"url": "s3://b/p?region=r", "credentialsSecret": "s3", "recipients": ["age1x"]},
     "restore": {"url": "s3://b/p", "identitySecret": "key", "flags": ["--history=latest"]},
+    "networkPolicy": {"clientNamespaces": ["shop"]},
     "env": {"ETCD_QUOTA_ALARM_CLEARS": "false"}, "podLabels": {"a": "b"},
     "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"},
     "tolerations": [{"operator": "Exists"}], "imagePullSecrets": [{"name": "pull"}],
@@ -76,7 +78,8 @@ class Release(unittest.TestCase):
         """As a GitOps tool does. Returns the pods."""
         for each in render("-n", self.namespace, **values):
             group = "api/v1" if each["apiVersion"] == "v1" else f"apis/{each['apiVersion']}"
-            self.api.ok("PATCH", f"/{group}/namespaces/{self.namespace}/{each['kind'].lower()}s/"
+            plural = f"{each['kind'].lower()}s".replace("policys", "policies")
+            self.api.ok("PATCH", f"/{group}/namespaces/{self.namespace}/{plural}/"
                         f"{each['metadata']['name']}?fieldManager=test&fieldValidation=Strict",
                         each, {"Content-Type": "application/apply-patch+yaml"})
         return self.pods[:values.get("replicas", 3)]
@@ -117,8 +120,33 @@ class Release(unittest.TestCase):
 
     def assert_compression(self, wanted, *pods):
         for pod in pods:
-            answer = pod.run("curl", "-sf", f"http://{pod.address}:2380/raft/probing").stdout
+            answer = pod.ask_peer_port("raft/probing").stdout
             self.assertEqual(json.loads(answer).get("Compresses", False), wanted, pod.name)
+
+    def assert_closed(self, *pods):
+        for pod in pods:
+            done = pod.run("pintlectl", "get", "key", without=["PINTLE_USER_FILE"])
+            self.assertIn("user name is empty", done.stderr)
+            self.assertIn("peerURLs", pod.ask_peer_port("members").stdout)
+            for scheme in "http", "https":
+                done = pod.run("curl", "-sfk", f"{scheme}://{pod.host}:2380/members")
+                self.assertEqual((bool(done.returncode), done.stdout), (True, ""))
+
+    def open_ports(self, pod):
+        """The ports that `status` calls open, once the member has judged them."""
+        def judged():
+            page = pod.run("curl", "-s", f"http://{pod.address}:2381/metrics").stdout
+            return 'pintle_port_open{port="peer"}' in page
+
+        wait_for(judged, "the member's verdict on its ports")
+        report = json.loads(pod.run("pintlectl", "status", "-w", "json").stdout)
+        return [each["kind"] for each in report["faults"] if each["kind"].endswith("port-open")]
+
+    def generated(self):
+        """The data of the Secrets that the members have made."""
+        return {each["metadata"]["name"]: each["data"]
+                for each in self.api.ok("GET", f"{self.core}/secrets?labelSelector=pintle/store")[
+                    "items"]}
 
     def is_sealed(self):
         return self.api.call("GET", self.marker)[1].get("immutable", False)
@@ -159,6 +187,7 @@ class Manifests(Release):
             "restore.url": {"restore": {"identitySecret": "key"}},
             "ETCD_INITIAL_CLUSTER_STATE": {"env": {"ETCD_INITIAL_CLUSTER_STATE": "new"}},
             "fullnameOverride": {"fullnameOverride": "x" * 53},
+            "clientNamespaces": {"networkPolicy": {"enabled": False, "clientNamespaces": ["a"]}},
         }.items():
             with self.subTest(name), self.assertRaisesRegex(AssertionError, name):
                 render(**values)
@@ -338,6 +367,7 @@ class Features(Release):
         self.assert_kept(*pods)
         for each in pods:
             self.assertNotIn(b"text " * 100, next(each.volume.rglob("store.mdb")).read_bytes())
+        self.assert_closed(*pods)
         pod.ctl("put", "later", "too")
         self.start(pod.lose_volume())
         self.assertEqual(pod.ctl("get", "later"), "later\ntoo")

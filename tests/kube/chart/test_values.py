@@ -8,7 +8,7 @@ import unittest
 
 from rigs.chart_pods import Pod, isolate_names, released_chart, released_path
 from rigs.harness import ROOT, free_port, upstream, wait_for, wait_to_pass
-from test_chart import CHART, KEY_ID, RECOVER, SECRET, Release, S3Server, helm
+from test_chart import CHART, KEY_ID, OPEN, RECOVER, SECRET, Release, S3Server, helm
 
 LOGIN = {"auth": {"secret": "root"}}
 IS_OFF = "auth.secret is set, but the store's authentication is off"
@@ -77,7 +77,7 @@ class WithoutLookup(Store):
         self.assert_kept(*pods)
 
     def test_values_that_cost_the_quorum_are_named(self):
-        self.found()
+        self.found(**OPEN)
         self.stop()
         self.assert_held("replicas is 1, but the store has 3", *self.reinstall(replicas=1))
         self.assert_held("The values give the peers https:", *self.reinstall(tls=self.tls()))
@@ -86,7 +86,7 @@ class WithoutLookup(Store):
         self.start(*self.reinstall())
 
     def test_authentication_is_never_changed_and_each_difference_holds_the_pod(self):
-        pod, = self.found(replicas=1)
+        pod, = self.found(replicas=1, **OPEN)
         self.assert_held(IS_OFF, *self.apply(replicas=1, **LOGIN))
         self.assertIn("Status: false", pod.ctl("auth", "status"))
         self.enable_login()
@@ -106,7 +106,7 @@ class WithoutLookup(Store):
         self.assert_warns(IS_OFF, c, KUBERNETES_SERVICE_PORT=str(free_port()))
 
     def test_a_restored_store_without_a_password_is_held(self):
-        pod, = self.found(replicas=1)
+        pod, = self.found(replicas=1, **OPEN)
         pod.ctl("snapshot", "save", "/backup.db")
         pod.lose_volume()
         self.api.ok("DELETE", self.marker)
@@ -155,6 +155,80 @@ class WithoutLookup(Store):
         self.assertIn("cannot reach port 2381", a.run(*RECOVER).stderr)
 
 
+class Generated(Store):
+
+    def restore(self, pod):
+        """Founds a new store from a backup of that sole member, with the default values."""
+        pod.ctl("snapshot", "save", "/backup.db")
+        pod.lose_volume()
+        self.api.ok("DELETE", self.marker)
+        self.apply(replicas=1)
+        self.assert_kept(pod.start(CHART_RESTORE_URL=f"{pod.root}/backup.db"))
+
+    def test_a_new_store_is_closed_and_its_members_bring_back_what_is_deleted(self):
+        a, b, c = self.found()
+        self.assert_closed(a, b, c)
+        self.assertEqual(self.open_ports(a), [])
+        secrets, password = self.generated(), a.secret("store-generated-password")["password"]
+        token = ask(a, "auth/authenticate", {"name": "root", "password": password})["token"]
+        self.assertNotIn(password, a.process.log())
+        expiry = a.run("openssl", "x509", "-noout", "-enddate", "-in",
+                       "/tmp/chart-peer-tls/peer.pem")
+        self.assertIn(" 9999 ", expiry.stdout)
+
+        c.kill()
+        b.lose_volume()
+        for path in self.marker, *(f"{self.core}/secrets/{name}" for name in secrets):
+            self.api.ok("DELETE", path)
+        self.apply(**OPEN)  # these values are only for a new store
+        self.assert_kept(c.start(KUBERNETES_SERVICE_PORT=str(free_port())))
+        wait_for(lambda: self.generated() == secrets, "the Secrets", pause_max_s=1)
+        self.assert_kept(b.start())
+        self.assert_closed(b, c)
+        self.assertIn("kvs", ask(b, "kv/range", {"key": "a2V5"}, token))
+
+    def test_a_restored_store_keeps_its_password_also_after_a_change(self):
+        pod, = self.found(replicas=1)
+        for password in "abc", "s3:$", "cr\"e't\\n%é.":  # each remainder of base64's groups
+            subprocess.run(["pintlectl", "user", "passwd", "root", "--interactive=false"],
+                           input=f"{password}\n", env=pod.env, text=True, check=True)
+            self.secret("store-generated-password", {"password": password})
+            self.assert_kept(pod.start())
+        self.restore(pod)
+        self.assert_closed(pod)
+
+    def test_an_open_store_stays_open_through_an_upgrade_and_a_restore_and_is_a_fault(self):
+        pod, = self.found(replicas=1, networkPolicy={"enabled": False}, **OPEN)
+        self.assertEqual(self.open_ports(pod), ["client-port-open", "peer-port-open"])
+        self.start(*self.apply(replicas=1))
+        self.assertEqual((self.open_ports(pod), self.generated()), (["client-port-open"], {}))
+        self.restore(pod)
+        self.assertIn("kvs", ask(pod, "kv/range", {"key": "a2V5"}))
+        self.assertEqual(list(self.generated()), ["store-generated-peer-key"])
+        self.assertEqual(self.open_ports(pod), ["client-port-open"])
+        self.enable_login()
+        pod.env |= {"ETCDCTL_USER": "root:secret"}
+        wait_for(lambda: not self.open_ports(pod), "the end of the fault")
+
+    def test_seeds_with_different_passwords_found_no_store(self):
+        a, b, c = self.apply()
+        a.start().waits("waiting for store-1 store-2:").kill()
+        self.secret("store-generated-password", {"password": "another"})
+        for pod in b.start(), c.start():
+            pod.waits("waiting for store-0:")
+        self.start(a)
+        for pod in a, b, c:
+            pod.await_probe("readiness")
+            login = ask(pod, "auth/authenticate", {"name": "root", "password": "another"})
+            self.assertIn("token", login)
+
+    def test_an_image_that_cannot_close_a_store_founds_none(self):
+        pod, = self.apply(replicas=1)
+        old = pathlib.Path(pod.root, "pintleutl")  # it knows no commands
+        old.symlink_to("/bin/true")
+        pod.start(PATH=f"{pod.root}:/usr/bin:/bin").waits("this image is too old")
+
+
 class Samples(Store):
     """The volumes and the marker of a released chart, from tests/system/released/record-chart."""
 
@@ -194,6 +268,7 @@ class Samples(Store):
         self.assert_kept(*pods)
         self.assert_compression(True, *pods)
         self.assertTrue(all(map(self.signs_tokens, pods)))
+        self.assertEqual(list(self.generated()), ["store-token-key"])
 
 
 class WithHelm(Store):
@@ -263,7 +338,7 @@ class WithHelm(Store):
         self.start(*(pod.lose_volume() for pod in self.reinstall()[1:]))
 
     def test_a_password_is_refused_until_the_store_has_it(self):
-        self.found(replicas=1)
+        self.found(replicas=1, **OPEN)
         values = {"replicas": 1, "tls": {"clientSecret": self.tls()["clientSecret"]}}
         self.assert_refused(f"{IS_OFF}.*auth enable", **values, **LOGIN)
         self.enable_login()
@@ -311,6 +386,23 @@ class WithHelm(Store):
         self.assertEqual(reused.returncode, 0, reused.stderr)
         self.apply(backup=bucket | {"schedule": "1h"})
         self.assert_refused(choose, backup={"url": "s3://b/other"})
+
+    def test_the_policy_opens_no_client_port_that_another_policy_has_closed(self):
+        policies = f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/networkpolicies"
+        store = {"key": "pintle/store", "values": ["store"]}
+        for spec, is_open in (
+                ({"podSelector": {}}, False),
+                ({"podSelector": {}, "policyTypes": ["Egress"]}, True),
+                ({"podSelector": {"matchLabels": {"app.kubernetes.io/name": "pintle"}}}, False),
+                ({"podSelector": {"matchLabels": {"app": "web"}}}, True),
+                ({"podSelector": {"matchExpressions": [store | {"operator": "In"}]}}, False),
+                ({"podSelector": {"matchExpressions": [store | {"operator": "NotIn"}]}}, True)):
+            self.api.ok("POST", policies, {"metadata": {"name": "own"}, "spec": spec})
+            self.apply()
+            rules = self.api.ok("GET", f"{policies}/store-member")["spec"]["ingress"]
+            ports = [port["port"] for rule in rules if "from" not in rule for port in rule["ports"]]
+            self.assertEqual(2379 in ports, is_open, spec)
+            self.api.ok("DELETE", f"{policies}/own")
 
     def test_a_parent_chart_may_add_a_store_but_not_rename_one(self):
         parent = pathlib.Path(self.pods[0].root, "parent")

@@ -137,6 +137,14 @@ class Pod:
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
+    def ask_peer_port(self, path):
+        """With the pod's generated certificate, if it has one."""
+        tls = "/tmp/chart-peer-tls"
+        if not os.path.exists(self.localize(tls)):
+            return self.run("curl", "-sf", f"http://{self.host}:2380/{path}")
+        return self.run("curl", "-sf", "--cacert", f"{tls}/peer-ca.crt", "--cert",
+                        f"{tls}/peer.pem", f"https://{self.host}:2380/{path}")
+
     def passes(self, probe):
         if probe == "readiness":  # a kubelet asks for it only after the startup probe
             return self.answers(probe) and self.answers("startup")

@@ -16,6 +16,9 @@ readonly hook_seconds=60
 kubectl="kubectl -n $CHART_NAMESPACE"
 ctl="$kubectl exec -it $CHART_NAME-0 -- pintlectl"
 peer_scheme=${ETCD_INITIAL_ADVERTISE_PEER_URLS%%:*}
+# The hook has no files of a member, so its template passes on what the founders have generated.
+[[ ${CHART_GENERATED-} != *peer-key* ]] || peer_scheme=https
+[[ ! -v CHART_PASSWORD ]] || export ETCDCTL_USER=root ETCDCTL_PASSWORD=$CHART_PASSWORD
 
 fetch() { curl --silent --fail --noproxy '*' --connect-timeout 3 --max-time 10 "$@"; }
 
@@ -50,7 +53,7 @@ compare_login() {
   answer=$(pintlectl auth status 2>&1 && pintlectl user get root 2>&1)
   case $answer in
     *'Status: false'*)
-      [[ -v ETCDCTL_USER ]] || return 0
+      [[ -v ETCDCTL_USER && ! -v CHART_PASSWORD ]] || return 0
       echo "auth.secret is set, but the store's authentication is off, so clients need no login.
   Remove that value, or give your clients users, and then run this with the Secret's password:
     $ctl user add root
@@ -60,20 +63,30 @@ compare_login() {
     *'etcdserver: authentication failed'* | *'etcdserver: permission denied'* | *'etcdserver: user name '*)
       echo "The store's authentication is on, but auth.secret does not give root's password.
   Set auth.secret to a Secret that has it. A pod reads the Secret only when it starts.
-  To do without logins, run this and leave auth.secret empty:
+  To do without logins, run this as root, and leave auth.secret empty:
     $ctl auth disable" ;;
     *) echo "Cannot ask the store on port 2379: ${answer##*$'\n'}" && return $unknown ;;
   esac
   return $differs
 }
 
+# Takes a member's host. The peer port needs no login, but the NetworkPolicy closes it to the hook.
+list_without_quorum() {
+  local tls=()
+  if [[ -v CHART_RUNNING_SCHEME ]]; then
+    pintlectl member list --consistency=s -w json 2>/dev/null
+  else
+    [[ $peer_scheme == http ]] || tls=(--cacert "$ETCD_PEER_TRUSTED_CA_FILE" --cert "$ETCD_PEER_CERT_FILE" --key "$ETCD_PEER_KEY_FILE")
+    fetch "${tls[@]}" "$peer_scheme://$1:2380/members"
+  fi
+}
+
 # Takes a member's host and the URL of its metrics port.
 compare() {
-  local list result=0 tls=()
+  local list result=0
   if ! fetch --output /dev/null "$2/readyz"; then
-    # Wrong values may be why there is no quorum, and the peer port answers without one.
-    [[ $peer_scheme == http ]] || tls=(--cacert "$ETCD_PEER_TRUSTED_CA_FILE" --cert "$ETCD_PEER_CERT_FILE" --key "$ETCD_PEER_KEY_FILE")
-    compare_voters "$(fetch "${tls[@]}" "$peer_scheme://$1:2380/members")" || return $differs_without_quorum
+    # Wrong values may be why there is no quorum.
+    compare_voters "$(list_without_quorum "$1")" || return $differs_without_quorum
     return $unknown
   fi
   compare_login || result=$?

@@ -18,13 +18,17 @@ marker_name=$CHART_NAME-founded
 core=api/v1/namespaces/$CHART_NAMESPACE
 client_scheme=${ETCD_ADVERTISE_CLIENT_URLS%%:*}
 peer_scheme=${ETCD_INITIAL_ADVERTISE_PEER_URLS%%:*}
+given_peer_scheme=$peer_scheme
+signs_tokens=true
+[[ ! -v ETCD_AUTH_TOKEN ]] || signs_tokens=''
 kubectl="kubectl -n $CHART_NAMESPACE"
 revision_bump=1000000000 # clients may remember revisions that a restore or a survivor lacks
 recovery_minutes=10
 token_seconds=86400 # use does not prolong a signed token, as it does a simple one
 signed_tokens='"pintle/tokens": "signed"' # marks a store that is new to the chart
 compression='"pintle/compress-values": "true"' # marks one that the chart has founded
-names=() all_members='' last_said='' marker=''
+generated='' # what the founders have generated: "password", "peer-key", both or nothing
+names=() all_members='' last_said='' marker='' password='' peer_key=''
 for ((i = 0; i < CHART_REPLICAS; i++)); do
   names+=("$CHART_NAME-$i")
   all_members+=${all_members:+,}$CHART_NAME-$i=$peer_scheme://$CHART_NAME-$i.$CHART_DOMAIN:2380
@@ -85,6 +89,13 @@ forbid_founding() { write_marker existing '"immutable": true'; }
 
 # --- The volume ---
 
+# Takes a path and a line. After a crash, the file has its old content or the new one.
+save() (
+  umask 077
+  [[ ! -f $1 || $(<"$1") != "$2" ]] || return 0
+  echo "$2" >"$1.new" && sync "$1.new" && mv "${@:3}" "$1.new" "$1" && sync "${1%/*}"
+)
+
 # A log, a store or an interrupted conversion, of Pintle or of etcd. The server judges their state.
 has_data() {
   local path
@@ -97,11 +108,11 @@ has_data() {
 # The server listens only on sockets in the seed's folder, so no client sees it without a password.
 save_empty_snapshot() (
   cd "$seed"
-  password=${ETCDCTL_PASSWORD-}
-  if [[ -v ETCDCTL_PASSWORD && ! $password =~ ^[^[:space:]]+$ ]]; then
-    fail "the password in auth.secret is empty, or has a space or a line end"
+  password=${ETCDCTL_PASSWORD-$password}
+  if [[ (-v ETCDCTL_PASSWORD || $generated == *password*) && ! $password =~ ^[^[:space:]]+$ ]]; then
+    fail "root's password in the Secret is empty, or has a space or a line end"
   fi
-  unset "${!ETCD@}"
+  unset "${!ETCD@}" PINTLE_USER_FILE
   export ETCDCTL_ENDPOINTS=unix://client:0 ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m
   pintle --data-dir empty --log-level error --listen-peer-urls unix://peer:0 \
     --listen-client-urls unix://client:0 --advertise-client-urls unix://client:0 &
@@ -121,7 +132,8 @@ save_empty_snapshot() (
 )
 
 settings_hash() {
-  echo "$all_members ${CHART_RESTORE_URL-} ${CHART_RESTORE_FLAGS-} ${ETCDCTL_USER-}" | sha256sum | cut -c -12
+  local members=${all_members//=$peer_scheme:/=$given_peer_scheme:}
+  echo "$members ${CHART_RESTORE_URL-} ${CHART_RESTORE_FLAGS-} ${ETCDCTL_USER-}${CHART_GENERATE-}" | sha256sum | cut -c -12
 }
 
 # Takes the hash of the settings. The id comes last, so only a whole seed has one.
@@ -246,39 +258,122 @@ compare_values() {
     shown=$report
     if [[ $result == [03] && ! -e $CHART_HOLD ]]; then
       until publish "$CHART_VALUES" $matches; do sleep 30; done
+      # A new volume needs the marker and the Secrets, so the members bring back any that is deleted.
+      while [[ $generated ]] && sleep 30; do { use_generated && share_token_key; } || true; done
       exec sleep infinity # the server reaps no children, so ending would leave a zombie
     fi
   done
 }
 
-# --- Tokens ---
+# --- Secrets that the members make ---
 
-# The first member's key wins, because the Secret is immutable. The volume's copy serves while the
-# API server is down, and brings back a deleted Secret. The key is the text of the field, undecoded.
-# The marker owns the Secret, so a later store with this name does not accept this one's tokens.
+# Takes the end of a Secret's name, and `new` if one may be made. Sets `secret` to its field, undecoded.
+# The first member's value wins, because the Secret is immutable. The volume's copy serves while the
+# API server is down, and brings back a deleted Secret. A copy that differs is set aside, because it
+# may be the only one of this volume's password.
+# The marker owns the keys, so that a later store with this name gets others. The password outlives
+# the marker, because the backups need it.
+share_secret() {
+  local name=$CHART_NAME-$1 field=password owner='' content
+  secret=$(cat "$state/$1" 2>/dev/null) || true
+  if [[ $1 == *-key ]]; then
+    field=key
+    owner="\"ownerReferences\": [{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\", \"name\": \"$marker_name\", \"uid\": \"$(marker_entry uid)\"}]"
+  fi
+  if ((status)); then ask_api "$core/secrets/$name?pretty=false"; fi # it has just been asked for the marker
+  if [[ $status == 404 && ($secret || ${2-} == new) && ($marker || ! $owner) ]]; then
+    content="\"data\": {\"$field\": \"$secret\"}"
+    [[ $secret ]] || content="\"stringData\": {\"$field\": \"$(head -c 32 /dev/urandom | sha256sum | cut -c -48)\"}"
+    apply Secret "$name" "$ETCD_NAME" "\"immutable\": true, $content" "$owner"
+    [[ $status != 4* ]] || ask_api "$core/secrets/$name?pretty=false"
+  fi
+  if [[ $status == 20[01] && $answer =~ \"$field\":\"([A-Za-z0-9+/=]+)\" ]]; then
+    secret=${BASH_REMATCH[1]}
+    save "$state/$1" "$secret" --backup=numbered || true
+  fi
+  [[ $secret ]]
+}
+
+# Takes the end of the Secret's name.
+miss_secret() {
+  say "cannot get the Secret $CHART_NAME-$1 (HTTP status $status). If it was deleted, a running member brings it back."
+  return 1
+}
+
+# Takes base64, and sets `password`.
+decode_password() {
+  local digits=ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/ text=${1//=/}
+  local at before bits=0 escapes=''
+  for ((at = 0; at < ${#text}; at++)); do
+    before=${digits%%"${text:at:1}"*}
+    bits=$(((bits << 6 | ${#before}) & 0xffff))
+    ((at % 4 == 0)) || printf -v escapes '%s\\x%02x' "$escapes" $((bits >> (6 - at % 4 * 2) & 0xff))
+  done
+  printf -v password %b "$escapes"
+}
+
+# Switches the peers' URLs and files to what `generated` says, unless the values bring a certificate.
+choose_peer_scheme() {
+  local scheme=http
+  [[ $generated != *peer-key* ]] || scheme=https
+  [[ $given_peer_scheme == http && $scheme != "$peer_scheme" ]] || return 0
+  all_members=${all_members//=$peer_scheme:/=$scheme:}
+  ETCD_INITIAL_ADVERTISE_PEER_URLS=${ETCD_INITIAL_ADVERTISE_PEER_URLS/$peer_scheme:/$scheme:}
+  ETCD_LISTEN_PEER_URLS=${ETCD_LISTEN_PEER_URLS//$peer_scheme:/$scheme:}
+  peer_scheme=$scheme
+  # The CA signs only for members, and a name may still resolve to its pod's former address.
+  local tls=(ETCD_PEER_{CERT,KEY}_FILE="$CHART_PEER_TLS/peer.pem" ETCD_PEER_TRUSTED_CA_FILE="$CHART_PEER_TLS/peer-ca.crt"
+    ETCD_PEER_{CLIENT_CERT_AUTH,SKIP_CLIENT_SAN_VERIFICATION}"=true")
+  if [[ $scheme == https ]]; then export "${tls[@]}"; else unset "${tls[@]%%=*}"; fi
+}
+
+# Reads the marker, and sets `generated`. A member with data follows the note on its volume, which
+# serves while the API server is down, and brings the annotation back to a new marker.
+learn_generated() {
+  local note=$state/generated
+  if has_data && [[ -s $note || -e $state/marked ]]; then
+    generated=$(cat "$note" 2>/dev/null) || return 0 # it has served without
+    if read_marker 2>/dev/null && [[ ! $(marker_entry pintle/generated) ]]; then
+      write_marker generated '"immutable": true' "\"annotations\": {$signed_tokens, \"pintle/generated\": \"$generated\"}" || return 0
+      marker=$answer
+    fi
+  else
+    read_marker || return
+    generated=$(marker_entry pintle/generated)
+    if [[ $generated ]]; then save "$note" "$generated"; else rm -f "$note"; fi
+  fi
+}
+
+# Prepares the login of pintlectl and the peer certificate, unless the values bring their own.
+use_generated() {
+  learn_generated || return
+  choose_peer_scheme
+  if [[ $generated != *password* || -v ETCDCTL_USER ]]; then
+    rm -f "${PINTLE_USER_FILE-}"
+  elif share_secret generated-password || miss_secret generated-password; then
+    decode_password "$secret"
+    save "$PINTLE_USER_FILE" "root:$password" || return
+  else
+    has_data || return # the server itself needs no password
+  fi
+  [[ $peer_scheme != "$given_peer_scheme" ]] || return 0
+  share_secret generated-peer-key || miss_secret generated-peer-key || return
+  [[ $secret != "$peer_key" ]] || return 0
+  mkdir -p "$CHART_PEER_TLS" &&
+    (cd "$CHART_PEER_TLS" && echo "$secret" | pintleutl peer-certificate "$ETCD_NAME.$CHART_DOMAIN") && peer_key=$secret
+}
+
 # A store whose marker does not ask for signed tokens keeps simple ones, because its clients may never log in again.
 share_token_key() {
-  local key secret=$CHART_NAME-token-key
-  key=$(grep -sxE '.{64}' "$state/token-key") || true
-  if ! read_marker 2>/dev/null; then
-    : # only the volume's copy can serve
-  elif [[ ! $key && $(marker_entry pintle/tokens) != signed ]]; then
-    ask_api "$core/secrets/$secret?pretty=false"
-    [[ $status != 404 ]] || return 0
-  else
-    apply Secret "$secret" "$ETCD_NAME" \
-      "\"immutable\": true, \"data\": {\"key\": \"${key:-$(head -c 32 /dev/urandom | sha256sum | cut -c -64)}\"}" \
-      "\"ownerReferences\": [{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\", \"name\": \"$marker_name\", \"uid\": \"$(marker_entry uid)\"}]"
-    [[ $status != 4* ]] || ask_api "$core/secrets/$secret?pretty=false"
+  local may=''
+  [[ $signs_tokens && (-v ETCDCTL_USER || $generated == *password*) ]] || return 0
+  read_marker 2>/dev/null || true
+  [[ $(marker_entry pintle/tokens) != signed ]] || may=new
+  if ! share_secret token-key $may; then
+    [[ $status == 404 && ! $may ]] || miss_secret token-key
+    return
   fi
-  if [[ $status == 20[01] && $answer =~ \"key\":\"([^\"]{64})\" ]]; then
-    [[ $key == "${BASH_REMATCH[1]}" ]] || (umask 077 && echo "${BASH_REMATCH[1]}" >"$state/token-key") || true
-    key=${BASH_REMATCH[1]}
-  elif [[ ! $key ]]; then
-    say "cannot get a key from the Secret $secret (HTTP status $status), so this member cannot share logins"
-    return 1
-  fi
-  (umask 077 && echo "$key" >"$CHART_TOKEN_KEY")
+  save "$CHART_TOKEN_KEY" "$secret" || return
   export ETCD_AUTH_TOKEN=jwt,sign-method=HS256,priv-key=$CHART_TOKEN_KEY,ttl=$((${ETCD_AUTH_TOKEN_TTL:-0} ? ETCD_AUTH_TOKEN_TTL : token_seconds))s
 }
 
@@ -303,7 +398,7 @@ choose_compression() {
 # Takes the list of members. The marker is sealed by now.
 serve() {
   # A member that has served before starts even without the API server.
-  [[ ! -v CHART_TOKEN_KEY || -v ETCD_AUTH_TOKEN ]] || share_token_key || [[ -e $state/marked ]] || return 0
+  share_token_key || [[ -e $state/marked ]] || return 0
   [[ -v ETCD_COMPRESS_VALUES ]] || choose_compression
   rm -rf "$seed"
   is_remembered || echo "not ready: comparing the values with the store" >"$CHART_HOLD"
@@ -313,6 +408,7 @@ serve() {
 }
 
 resume() {
+  use_generated || return 0
   # A forgotten request must not split the cluster at some later outage.
   if [[ $(find "$state" -maxdepth 1 -name recover -mmin -$recovery_minutes) ]]; then
     rm "$state/recover"
@@ -344,15 +440,39 @@ join_peer() {
   fi
 }
 
+# Sets `password`, and `password_id` to the start of its Secret's uid, so that only seeds with the same
+# password found a store. A restored store keeps its users, so it only takes a Secret that is left.
+choose_password() {
+  local may=new
+  [[ ! -v CHART_RESTORE_URL ]] || may=''
+  if share_secret generated-password $may && [[ $status == 20[01] && $answer =~ \"uid\":\"(.{8}) ]]; then
+    password_id=${BASH_REMATCH[1]}
+    decode_password "$secret"
+  elif [[ $status == 404 && ! $may ]]; then
+    generated=${generated#password} && generated=${generated# } password_id=none
+  else
+    miss_secret generated-password
+  fi
+}
+
 prepare_founding() {
-  local hash name founders=() missing=()
+  local hash password_id name founders=() missing=()
   hash=$(settings_hash)
   # Members with wrong names would never meet. A sole member serves all the same.
   if ((CHART_REPLICAS > 1)) && [[ $(name_fault) ]]; then
     say "waiting: $(name_fault)"
     return
   fi
-  [[ $(seed_id) == "$hash"-* ]] || make_seed "$hash"
+  generated=${CHART_GENERATE-} password=''
+  if [[ $generated && $(pintleutl --help 2>&1) != *peer-certificate* ]]; then
+    say "waiting: this image is too old to close a new store. Use the chart's own, or set auth.generate and tls.generatePeer to false."
+    return
+  fi
+  if [[ $generated == *password* ]]; then
+    choose_password || return 0
+    hash+=-$password_id
+  fi
+  [[ $(seed_id) == "$hash"-* ]] || (choose_peer_scheme; make_seed "$hash")
   if [[ $(marker_entry "$ETCD_NAME") != "$(seed_id)" ]]; then
     write_marker "$ETCD_NAME" "\"data\": {\"$ETCD_NAME\": \"$(seed_id)\"}" || true
     return
@@ -363,9 +483,9 @@ prepare_founding() {
   done
   if ((${#missing[@]})); then
     say "waiting for ${missing[*]}: a new cluster needs all pods, with empty volumes and the same values"
-  else
+  elif [[ $generated != *peer-key* ]] || share_secret generated-peer-key new || miss_secret generated-peer-key; then
+    local marks=$signed_tokens${generated:+", \"pintle/generated\": \"$generated\""}
     # A store that an image before 0.7 founds must not begin to compress with an upgrade.
-    local marks=$signed_tokens
     [[ $(pintle --help 2>&1) != *--compress-values* ]] || marks+=", $compression"
     write_marker founders "\"immutable\": true, \"data\": {\"founders\": \"${founders[*]}\"}" \
       "\"annotations\": {$marks}" || true
@@ -387,7 +507,7 @@ await_quorum() {
 
 start_blank() {
   local stray
-  read_marker || return 0
+  use_generated || return 0
   stray=$(find "$CHART_VOLUME" -path "$state" -prune -o -type d -name 'member*' -print -quit 2>/dev/null) || true
   if is_sealed && is_founder; then
     use_seed
@@ -423,6 +543,7 @@ start() {
 # The server holds the directory's lock, so the work is left to the next start.
 request_recovery() {
   has_data || fail "$ETCD_NAME has no data to recover from"
+  use_generated
   if find_ready_peer; then fail "$peer has a quorum, so no recovery is needed"; fi
   [[ ! $blocked ]] || fail "$blocked"
   touch "$state/recover"

@@ -1,4 +1,4 @@
-{{/* The variables of the scripts (CHART), the server (ETCD) and pintlectl (ETCDCTL). */}}
+{{/* The variables of the scripts (CHART), the server (ETCD) and pintlectl (ETCDCTL, PINTLE). */}}
 {{- define "pintle.env" -}}
 {{- $host := print "$(ETCD_NAME)." (include "pintle.domain" .) -}}
 {{- $client := include "pintle.clientScheme" . -}}
@@ -11,9 +11,10 @@ CHART_BOOTSTRAP: {{ .Values.bootstrap | quote }}
 CHART_CLAIM: {{ .Values.persistence.claimName }}-$(ETCD_NAME)
 CHART_VALUES: {{ include "pintle.values" . | quote }}
 CHART_HOLD: /tmp/chart-hold
-{{- if include "pintle.sharesTokenKey" . }}
 CHART_TOKEN_KEY: /tmp/chart-token-key
-{{- end }}
+CHART_GENERATE: {{ include "pintle.generate" . | quote }}
+CHART_PEER_TLS: /tmp/chart-peer-tls
+PINTLE_USER_FILE: /tmp/chart-user
 CHART_VOLUME: /var/lib/etcd
 CHART_ACCOUNT: /var/run/secrets/kubernetes.io/serviceaccount
 ETCD_DATA_DIR: {{ clean (print "/var/lib/etcd/" .Values.persistence.dataDir) }}
@@ -23,6 +24,10 @@ ETCD_ADVERTISE_CLIENT_URLS: {{ $client }}://{{ $host }}:2379
 ETCD_LISTEN_CLIENT_URLS: {{ $client }}://0.0.0.0:2379
 ETCD_LISTEN_PEER_URLS: {{ $peer }}://0.0.0.0:2380
 ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
+{{- $policy := include "pintle.policy" . | fromJson }}
+{{- if not $policy.clientNamespaces }}
+ETCD_EXPOSED_PORTS: client{{ if not $policy.enabled }},peer{{ end }}
+{{- end }}
 ETCD_QUOTA_ALARM_CLEARS: "true"
 ETCD_SNAPSHOT_REQUIRE_ENCRYPTION: "true"
 {{- if .Values.tls.clientSecret }}

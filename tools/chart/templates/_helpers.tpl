@@ -30,18 +30,39 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
+{{- define "pintle.podLabels" -}}
+{{ merge (print (include "pintle.selector" .) "\n" (include "pintle.labels" .) | fromYaml) .Values.podLabels | toYaml }}
+{{- end }}
+
 {{- define "pintle.metadata" -}}
 namespace: {{ .Release.Namespace | quote }}
 labels: {{- include "pintle.labels" . | nindent 2 }}
 {{- end }}
 
-{{/* What an upgrade must not change, because the members have stored it or would lose their data. */}}
+{{/* What an upgrade must not change, because the members have stored it or would lose their data.
+The scheme is that of the values. Only the marker tells whether the members use certificates of their own instead. */}}
 {{- define "pintle.layout" -}}
 replicas={{ .Values.replicas }} peers={{ include "pintle.peerScheme" . }}://*.{{ include "pintle.domain" . }} dataDir={{ .Values.persistence.dataDir }}
 {{- end }}
 
 {{- define "pintle.login" }}{{ with .Values.auth.secret }}{{ . }}/{{ $.Values.auth.key }}{{ end }}{{ end }}
-{{- define "pintle.sharesTokenKey" }}{{ if and .Values.auth.secret (not (hasKey .Values.env "ETCD_AUTH_TOKEN")) }}true{{ end }}{{ end }}
+
+{{/* What the founders of a new store generate. With --reuse-values, Helm leaves out each value that the
+earlier chart lacked, so here and for the policy an absent value counts as its default. */}}
+{{- define "pintle.generate" -}}
+{{- $password := and (not .Values.auth.secret) (dig "generate" true .Values.auth) -}}
+{{- $peers := and (not .Values.tls.peerSecret) (dig "generatePeer" true .Values.tls) -}}
+{{- list (ternary "password" "" $password) (ternary "peer-key" "" $peers) | compact | join " " -}}
+{{- end }}
+
+{{/* The values of the NetworkPolicy, as JSON. */}}
+{{- define "pintle.policy" -}}
+{{- $given := .Values.networkPolicy | default dict -}}
+{{- if and $given.clientNamespaces (not (dig "enabled" true $given)) -}}
+{{- fail "networkPolicy.clientNamespaces has no effect unless networkPolicy.enabled is true" -}}
+{{- end -}}
+{{- dict "enabled" (dig "enabled" true $given) "clientNamespaces" $given.clientNamespaces | toJson -}}
+{{- end }}
 
 {{/* The values that must match the store. A change of this format would make every upgrade look like a change of values. */}}
 {{- define "pintle.values" -}}

@@ -19,9 +19,11 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $name }}-founded]
     verbs: [get, create, patch]
-  {{- if include "pintle.sharesTokenKey" . }}
-  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-token-key], verbs: [get, create, patch]}
-  {{- end }}
+  # The marker, and not a value, says which of these the store has.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ $name }}-token-key, {{ $name }}-generated-password, {{ $name }}-generated-peer-key]
+    verbs: [get, create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

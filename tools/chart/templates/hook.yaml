@@ -39,6 +39,12 @@ spec:
       command: [bash, -c, {{ .Files.Get "files/compare.sh" | replace "$" "$$" | toJson }}, compare.sh, hook]
       {{- include "pintle.container" . | nindent 6 }}
         - {name: CHART_RUNNING_SCHEME, value: {{ $scheme }}}
+        {{- $generated := dig "metadata" "annotations" "pintle/generated" "" $marker }}
+        - {name: CHART_GENERATED, value: {{ quote $generated }}}
+        {{- if and (contains "password" $generated) (not .Values.auth.secret) }}
+        - name: CHART_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ $name }}-generated-password, key: password}}
+        {{- end }}
       resources: {limits: {cpu: 500m, memory: 128Mi}, requests: {cpu: 100m, memory: 128Mi}}
       {{- with .Values.tls.clientSecret }}
       volumeMounts: [{name: client-tls, mountPath: /etc/pintle/client-tls}]

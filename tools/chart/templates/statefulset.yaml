@@ -19,8 +19,7 @@ spec:
     matchLabels: {{- include "pintle.selector" . | nindent 6 }}
   template:
     metadata:
-      {{- $labels := print (include "pintle.selector" .) "\n" (include "pintle.labels" .) | fromYaml }}
-      labels: {{- merge $labels .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- include "pintle.podLabels" . | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
