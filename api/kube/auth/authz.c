@@ -6,6 +6,7 @@
 #include "api/kube/auth/authz_internal.h"
 #include "api/kube/identity/identity.h"
 #include "api/kube/request/deps.h"
+#include "api/kube/request/reduced_pod.h"
 #include "base/mem.h"
 
 static enum err apply_file(void *owner, struct arena *a, struct slice text, struct err_ctx *ec)
@@ -186,10 +187,28 @@ struct kube_access authz_access_of(const struct kube_request *r)
                                 selects ? kube_param(r, "labelSelector") : NULL};
 }
 
+/* Whether a joined host asks for something that reduced pods can answer. A selector on any other
+ * field would tell that field's value. */
+static bool may_be_reduced(struct arena *a, const struct kube_access *access)
+{
+    const struct kube_target *t = &access->target;
+    return t->is_resource && str_eq(t->plural, "pods") && *t->group == '\0' &&
+           *t->subresource == '\0' && str_in(t->verb, STRINGS("get", "list", "watch")) &&
+           val_contains(access->user->groups, KUBE_JOINED_HOSTS) &&
+           reduced_pod_answers(a, str_or(access->field_selector, ""));
+}
+
 struct kube_status *kube_authorize(struct kube_request *r)
 {
     struct kube_access access = authz_access_of(r);
     struct kube_decision decision = kube_authz_decide(r, &access);
+    if (!decision.allowed && !decision.denied && may_be_reduced(r->arena, &access)) {
+        struct kube_access narrower = access;
+        narrower.target.subresource = REDUCED_PODS;
+        struct kube_decision second = kube_authz_decide(r, &narrower);
+        r->reduces_pods = second.allowed;
+        decision = second.allowed ? second : decision;
+    }
     if (decision.error != NULL) {
         kube_annotate(r, "authorization.k8s.io/reason", "internal error");
         return kube_internal_error(r->arena, "%s", decision.error);

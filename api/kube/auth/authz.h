@@ -48,7 +48,7 @@ MUST_CHECK enum err kube_authz_create(struct kube_server *server,
 void kube_authz_destroy(struct kube_authz **authz);
 
 /* May r->user do r->target? Fails with 403, or with 500 after an error of a webhook.
- * Adds the decision to the audit annotations. */
+ * Adds the decision to the audit annotations, and sets r->reduces_pods. */
 struct kube_status *kube_authorize(struct kube_request *r);
 /* Answer any question. */
 struct kube_decision kube_authz_decide(struct kube_request *r, const struct kube_access *access);

@@ -5,6 +5,7 @@
 
 #include "api/kube/object/meta.h"
 #include "api/kube/object/protobuf.h"
+#include "api/kube/storage/feed.h"
 #include "base/wire.h"
 
 enum { FIELD_EVENT_TYPE = 1, FIELD_EVENT_OBJECT = 2, FIELD_RAW = 1 };
@@ -66,7 +67,8 @@ uint32_t frame_form_id(const struct render *render)
     bool lacks_columns = form->shape == KUBE_AS_TABLE && render->without_columns;
     return (uint32_t)form->encoding | (uint32_t)form->shape << 8 |
            (uint32_t)render->row_object << 16 | (uint32_t)form->beta << 24 |
-           (uint32_t)lacks_columns << 25;
+           (uint32_t)lacks_columns << 25 | (uint32_t)render->reduces_pods << 26 |
+           (render->own_node != NULL ? FEED_FORM_UNSHARED : 0);
 }
 
 struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render, int64_t revision,
@@ -79,7 +81,9 @@ struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render
     }
     struct stored object = {.json = storage_encode(a, render->resource, tree),
                             .revision = revision};
-    struct slice frame = frame_of_object(buffer, a, render, FRAME_BOOKMARK, &object);
+    struct render whole = *render;
+    whole.reduces_pods = false; /* A reduced pod would lack the annotation. */
+    struct slice frame = frame_of_object(buffer, a, &whole, FRAME_BOOKMARK, &object);
     arena_destroy(&a);
     return frame;
 }

@@ -24,7 +24,8 @@ struct listing {
     struct audited_list audited;
     /* The first pass. */
     bool surveys;
-    bool may_share; /* not a page, which is seldom read again, nor objects without a revision */
+    /* Not a page, which is seldom read again, nor objects without a revision, nor reduced pods. */
+    bool may_share;
     struct encoding_cache *encoding_cache; /* held; may be NULL */
     struct bytes runs; /* owned; slices of the encoding cache, sent after `items` */
     size_t run_bytes;
@@ -299,8 +300,8 @@ struct kube_status *read_list(struct kube_request *r, const struct list_options 
                            .render = render,
                            .audited = audited_list_begin(r, render),
                            .surveys = selection.limit > 0 || protobuf,
-                           .may_share =
-                               protobuf && selection.limit <= 0 && selection.derivation == NULL};
+                           .may_share = protobuf && selection.limit <= 0 &&
+                                        selection.derivation == NULL && !render->reduces_pods};
     struct list_metadata metadata;
     selection_allow_outlines(&selection, render);
     selection.scan.visit = at_once ? gather_unrendered : gather;

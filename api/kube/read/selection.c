@@ -120,10 +120,10 @@ static bool visit(void *arg, struct arena *scratch, const struct storage_item *i
 void selection_allow_outlines(struct selection *selection, const struct render *render)
 {
     bool is_table = render->form.shape == KUBE_AS_TABLE;
-    selection->scan.outlines =
-        selection->derivation == NULL && render->form.shape != KUBE_AS_ITSELF &&
-        (!is_table ||
-         (render->row_object != ROW_OBJECT && row_outline_fills_table(render->resource)));
+    selection->scan.outlines = selection->derivation == NULL &&
+                               render->form.shape != KUBE_AS_ITSELF && !render->reduces_pods &&
+                               (!is_table || (render->row_object != ROW_OBJECT &&
+                                              row_outline_fills_table(render->resource)));
 }
 
 struct kube_status *selection_run(const struct selection *selection, struct kube_request *r,

@@ -411,6 +411,18 @@ static struct kube_status *find_start(struct api_watch *watch)
     return failure != NULL ? as_refusal(watch, failure) : NULL;
 }
 
+static bool excludes_node(const struct selector *fields, const char *node)
+{
+    for (size_t i = 0; node != NULL && i < fields->n_terms; i++) {
+        const struct selector_term *term = &fields->terms[i];
+        if (str_eq(term->key, "spec.nodeName") && term->op == SELECTOR_NOT_EQUALS &&
+            str_in(node, term->values)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct kube_status *read_watch(struct kube_request *r, const struct list_options *options,
                                const struct render *render)
 {
@@ -431,7 +443,10 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
                                 .end_ms = loop_now_ms(read->loop) +
                                           duration_ms(r->server, options->timeout_s)};
     watch->render.form.pretty = false;
-    watch->form = (struct feed_form){.id = frame_form_id(render),
+    if (excludes_node(&options->filter.fields, render->own_node)) {
+        watch->render.own_node = NULL; /* All pods are reduced, so all nodes share the frames. */
+    }
+    watch->form = (struct feed_form){.id = frame_form_id(&watch->render),
                                      .ages = render->form.shape == KUBE_AS_TABLE,
                                      .encode = encode_change};
     struct kube_status *failure = find_start(watch);

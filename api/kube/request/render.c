@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/default_class.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/meta.h"
@@ -11,6 +12,7 @@
 #include "api/kube/object/scan.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
+#include "api/kube/request/reduced_pod.h"
 #include "api/kube/rules/convert.h"
 #include "api/kube/storage/value.h"
 #include "api/kube/table/table.h"
@@ -70,6 +72,8 @@ struct kube_status *render_init(struct render *render, struct kube_request *r,
     render->type = sub != NULL ? sub->type : r->resource->type;
     render->api_version = sub != NULL ? sub->api_version : r->resource->api_version;
     render->kind = sub != NULL ? sub->kind : r->resource->kind;
+    render->reduces_pods = r->reduces_pods;
+    render->own_node = r->reduces_pods ? kube_user_node(&r->user) : NULL;
     return form->shape == KUBE_AS_TABLE ? init_table(render, r) : NULL;
 }
 
@@ -233,11 +237,26 @@ static bool write_table_of_one(struct bytes *out, struct arena *scratch,
     return ok;
 }
 
+/* The object as far as the client may see it. Returns NULL if it is damaged. */
+static const struct stored *visible_part(struct arena *a, const struct render *render,
+                                         const struct stored *object)
+{
+    if (!render->reduces_pods) {
+        return object;
+    }
+    struct stored *pod = arena_dup(a, object, sizeof(*object));
+    return reduce_pod(a, render->own_node, pod) ? pod : NULL;
+}
+
 bool render_object(struct bytes *out, struct arena *scratch, const struct render *render,
                    const struct stored *object)
 {
     if (render->form.shape == KUBE_AS_TABLE) {
         return write_table_of_one(out, scratch, render, object);
+    }
+    object = visible_part(scratch, render, object);
+    if (object == NULL) {
+        return false;
     }
     if (render->form.encoding == KUBE_AS_PROTOBUF) {
         size_t mark = render->form.shape == KUBE_AS_ITSELF
@@ -277,6 +296,10 @@ void render_status(struct bytes *out, struct arena *scratch, const struct kube_f
 bool render_item(struct bytes *out, struct arena *scratch, const struct render *render,
                  const struct stored *object, bool first)
 {
+    object = visible_part(scratch, render, object);
+    if (object == NULL) {
+        return false;
+    }
     if (render->form.encoding == KUBE_AS_PROTOBUF) {
         size_t mark = kube_protobuf_begin(out, render->form.beta ? FIELD_METADATA : FIELD_ITEMS);
         bool ok = write_message(out, render, object);

@@ -21,6 +21,8 @@ struct render {
     const struct kube_resource *resource; /* NULL for other paths */
     const struct kube_type *type;
     const char *api_version, *kind;
+    bool reduces_pods;    /* see reduced_pod.h */
+    const char *own_node; /* whose pods stay whole even so; may be NULL */
     /* Tables only. */
     const struct kube_table *table;
     enum row_object row_object;

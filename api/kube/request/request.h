@@ -55,6 +55,7 @@ struct kube_request {
     const char *name;                           /* from the path; "" for a collection */
     const char *rest;                           /* the path behind the subresource: "" or "/..." */
     const char *audit_id;
+    bool reduces_pods; /* the user may read other nodes' pods only as in reduced_pod.h */
 
     /* What goes into the reply and the audit log. */
     int code;                             /* set by the code that sends the reply's head */

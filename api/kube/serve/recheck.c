@@ -92,6 +92,9 @@ static struct kube_status *decide(const struct recheck *c, struct kube_request *
         failure = failure != NULL ? failure : kube_authorize(q);
         failure = failure != NULL ? failure : kube_connect_authorize(q);
     }
+    if (failure == NULL && q->reduces_pods && !c->r->reduces_pods) {
+        return kube_forbidden(q->arena, "", "pods", "", "the right to read whole pods has gone");
+    }
     return failure;
 }
 

@@ -25,6 +25,9 @@ struct feed_event {
     struct arena *scratch;
 };
 
+/* A bit of a form's id: the bytes are for one reader alone, and are neither shared nor kept. */
+#define FEED_FORM_UNSHARED (UINT32_C(1) << 31)
+
 /* How a reader wants its changes encoded. It may alter `id` between two of them. */
 struct feed_form {
     uint32_t id; /* readers of a resource with the same id get the same bytes, on any loop */

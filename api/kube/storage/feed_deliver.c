@@ -139,7 +139,7 @@ static void encode(struct examination *x, const struct feed_spec *spec, struct m
     if (frame->bytes == NULL) {
         frame->failure = kube_internal_error(
             x->scratch, "the object stored at revision %" PRId64 " is damaged", x->change.revision);
-    } else if (!spec->form->ages) {
+    } else if (!spec->form->ages && (frame->form & FEED_FORM_UNSHARED) == 0) {
         journal_keep_frame(x->feed->journal, &x->change, frame->form, frame->verdict, frame->bytes,
                            x->part);
     }
@@ -149,7 +149,8 @@ static const struct made_frame *frame_for(struct examination *x, const struct fe
                                           enum change_verdict verdict)
 {
     uint32_t form = spec->form->id;
-    for (const struct made_frame *frame = x->frames; frame != NULL; frame = frame->next) {
+    const struct made_frame *shared = (form & FEED_FORM_UNSHARED) == 0 ? x->frames : NULL;
+    for (const struct made_frame *frame = shared; frame != NULL; frame = frame->next) {
         if (frame->form == form && frame->verdict == verdict) {
             return frame;
         }

@@ -4,6 +4,7 @@
  * client hears about, so it is upstream's.
  */
 #include "api/kube/auth/authz.h"
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/rules/later_defaults.h"
@@ -161,12 +162,31 @@ static struct kube_status *load(struct write *w)
     return status == NULL && is_scale(w) ? scale_extract(w) : status;
 }
 
+/* A kubelet may ask to patch any pod's status, and NodeRestriction refuses only after the patch has
+ * been applied. By then a patch can have tested the pod's fields, or failed with a message that
+ * quotes the pod. So a joined host gets the same refusal earlier. */
+static struct kube_status *refuse_foreign_pod(const struct write *w)
+{
+    const struct kube_user *user = &w->request->user;
+    const char *node = kube_user_node(user);
+    if (node == NULL || w->resource != KUBE_RESOURCE(pods) || !str_eq(w->subresource, "status") ||
+        !val_contains(user->groups, KUBE_JOINED_HOSTS) ||
+        val_str_is(w->old, "spec.nodeName", node)) {
+        return NULL;
+    }
+    return kube_forbidden(
+        w->arena, "", "pods", w->name,
+        "node %s can only update pod status for pods with spec.nodeName set to itself",
+        str_quote(w->arena, node));
+}
+
 /* Patch, default, and record the owners of the changed fields. */
 static struct kube_status *compose(struct write *w)
 {
     struct fields_writer writer = write_client_as_owner(w);
     if (is_patch(w)) {
-        struct kube_status *status = write_patch(w, &writer);
+        struct kube_status *status = refuse_foreign_pod(w);
+        status = status != NULL ? status : write_patch(w, &writer);
         status = status != NULL ? status : match_url(w);
         if (status != NULL) {
             return status;

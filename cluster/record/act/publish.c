@@ -6,6 +6,7 @@
 #include "api/kube/object/kube_dns.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
+#include "api/kube/request/reduced_pod.h"
 #include "cluster/server/internal.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
@@ -20,22 +21,22 @@
 /* The role for what the service proxy, the DNS server and the pod network read. The kubelet gets
  * its rights from the node authorizer instead. */
 static const char role_yaml[] =
-    "metadata: {name: '" ROLE_NAME "'}\n"
-    "rules:\n"
     "- {verbs: &read [get, list, watch], apiGroups: [''], resources: [namespaces, nodes, "
     "services]}\n"
     "- {verbs: *read, apiGroups: [discovery.k8s.io], resources: [endpointslices]}\n"
-    "- {verbs: *read, apiGroups: [networking.k8s.io], resources: [networkpolicies, servicecidrs]}\n"
-    "- {verbs: *read, apiGroups: [''], resources: [configmaps],\n"
-    "   resourceNames: [" RECORD_CONFIG_MAP "]}\n";
-static const char policy_rule_yaml[] =
-    "- {verbs: *read, apiGroups: [''], resources: [pods]}\n"
+    "- {verbs: *read, apiGroups: [networking.k8s.io], resources: [networkpolicies, "
+    "servicecidrs]}\n";
+static const char whole_pods_yaml[] = "- {verbs: *read, apiGroups: [''], resources: [pods]}\n";
+static const char reduced_pods_yaml[] =
+    "- {verbs: *read, apiGroups: [''], resources: [pods/" REDUCED_PODS "]}\n";
+/* These rules hold in one namespace each, because a team may have objects of the same names. */
+static const char settings_yaml[] =
+    "- {verbs: [get, list, watch], apiGroups: [''], resources: [configmaps],\n"
+    "   resourceNames: [" RECORD_CONFIG_MAP ", " KUBE_DNS_CUSTOM "]}\n";
+static const char leases_yaml[] =
     "- {verbs: [list], apiGroups: [coordination.k8s.io], resources: [leases]}\n";
-static const char dns_rule_yaml[] = "- {verbs: *read, apiGroups: [''], resources: [configmaps],\n"
-                                    "   resourceNames: [" KUBE_DNS_CUSTOM "]}\n";
 static const char binding_yaml[] =
-    "metadata: {name: '" ROLE_NAME "'}\n"
-    "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: '" ROLE_NAME "'}\n"
+    "roleRef: {apiGroup: rbac.authorization.k8s.io}\n"
     "subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: '" KUBE_JOINED_HOSTS
     "'}]\n";
 
@@ -144,35 +145,55 @@ static const char *withdraw_local_class(struct server_pass *s)
     return reply.code == 404 || reply.code == 409 ? NULL : reply.error;
 }
 
+/* Gives the joined hosts a role. The namespace "" stands for the whole cluster. */
+static const char *grant(struct server_pass *s, const char *namespace, const char *name,
+                         const char *rules_yaml)
+{
+    struct arena *a = s->arena;
+    bool is_local = *namespace != '\0';
+    const char *head = str_printf(a, "metadata: {namespace: '%s', name: '%s'}\n", namespace, name);
+    struct val *role = server_object(a, str_printf(a, "%srules:\n%s", head, rules_yaml));
+    struct val *binding = server_object(a, str_printf(a, "%s%s", head, binding_yaml));
+    val_set_str(a, binding, "roleRef.kind", is_local ? "Role" : "ClusterRole");
+    val_set_str(a, binding, "roleRef.name", name);
+    const char *error = server_ensure(
+        s, is_local ? KUBE_RESOURCE(roles) : KUBE_RESOURCE(clusterroles), role, "rules");
+    const struct kube_resource *bindings =
+        is_local ? KUBE_RESOURCE(rolebindings) : KUBE_RESOURCE(clusterrolebindings);
+    return error != NULL ? error : server_ensure(s, bindings, binding, "subjects");
+}
+
+/* A server of 0.7 cannot reduce pods, so the nodes that call it need the right to whole ones. The
+ * workers' releases do not count: they read either form with the same requests, and a worker could
+ * get the wider right back by claiming to be old. A server that is joining has no version yet. */
+static const char *pods_rule(const struct cluster_record *record)
+{
+    if (!record_has(record, "network-policy")) {
+        return "";
+    }
+    for (size_t i = 0; i < record->n_servers; i++) {
+        const char *version = record->servers[i].version;
+        if (*version != '\0' && strverscmp(version, "0.8") < 0) {
+            return whole_pods_yaml;
+        }
+    }
+    return reduced_pods_yaml;
+}
+
 static const char *ensure_objects(struct server_pass *s)
 {
     struct arena *a = s->arena;
-    struct val *role = server_object(
-        a, str_printf(a, "%s%s%s", role_yaml,
-                      record_has(s->record, "dns-service") ? dns_rule_yaml : "",
-                      record_has(s->record, "network-policy") ? policy_rule_yaml : ""));
     struct val *map =
         server_object(a, "metadata: {namespace: kube-system, name: " RECORD_CONFIG_MAP "}");
     val_put(a, val_ensure(a, map, "data", VAL_MAP), RECORD_CONFIG_KEY,
             val_new_str(a, kube_json_text(a, record_encode(a, s->record))));
-    const char *error = server_ensure(s, KUBE_RESOURCE(clusterroles), role, "rules");
-    if (error != NULL) {
-        return error;
-    }
-    error = server_ensure(s, KUBE_RESOURCE(clusterrolebindings), server_object(a, binding_yaml),
-                          "subjects");
-    if (error != NULL) {
-        return error;
-    }
-    error = server_ensure(s, KUBE_RESOURCE(configmaps), map, "data");
-    if (error != NULL) {
-        return error;
-    }
-    error = ensure_name_service(s);
-    if (error != NULL) {
-        return error;
-    }
-    return withdraw_local_class(s);
+    const char *rules = str_printf(a, "%s%s", role_yaml, pods_rule(s->record));
+    const char *error = grant(s, "kube-system", ROLE_NAME, settings_yaml);
+    error = error != NULL ? error : grant(s, "", ROLE_NAME, rules);
+    error = error != NULL ? error : server_ensure(s, KUBE_RESOURCE(configmaps), map, "data");
+    error = error != NULL ? error : ensure_name_service(s);
+    error = error != NULL ? error : grant(s, "kube-node-lease", ROLE_NAME "-leases", leases_yaml);
+    return error != NULL ? error : withdraw_local_class(s);
 }
 
 const char *server_publish(struct server_pass *s)

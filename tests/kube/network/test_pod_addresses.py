@@ -10,7 +10,7 @@ import time
 import types
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import PINTLE_KUBE, Client, wait_for
 from rigs.machines import ip
 from rigs.node_host import condition
 from rigs.workloads import POLICIES, Pod, output, policy, reaches, socket_in
@@ -20,6 +20,7 @@ ONE_ADDRESS = "--cluster-cidr=10.244.0.0/24 --node-cidr-mask-size=30"  # on each
 DUAL_STACK = "--cluster-cidr=10.244.0.0/16,fd00:244::/56"
 BOTH_WAYS = ["Ingress", "Egress"]
 PACKETS = 5000
+PASSWORD = {"env": [{"name": "PASSWORD", "value": "swordfish"}]}
 RENEWAL_S = 10  # of a node's Lease
 
 
@@ -247,6 +248,48 @@ class Restarts(Case):
         wait_for(lambda: os.path.islink(pin), "the pin")
         a.up("--disable=network-policy")
         wait_for(lambda: not os.path.islink(pin), "the pin's end")
+
+
+class Rights(Case):
+
+    def read(self, server, worker, path):
+        """The status and text of the answer to the worker's certificate."""
+        status, answer = Client(6443, None, f"{worker.disk}/node/host", server.address).call(
+            "GET", path)
+        return status, str(answer)
+
+    def test_a_worker_reads_no_variable_of_other_pods_and_no_object_of_a_team(self):
+        a, w = self.cluster("a", "w")
+        db = Pod(a, "db", container=PASSWORD, nodeSelector={"disk": "none"})
+        status, text = self.read(a, w, "/api/v1/pods")
+        self.assertEqual((status, "'app': 'db'" in text, "swordfish" in text), (200, True, False))
+        leases = "/apis/coordination.k8s.io/v1/namespaces/{}/leases"
+        maps = "/api/v1/namespaces/{}/configmaps/pintle-cluster"
+        paths = {db.path: 200, leases.format("kube-node-lease"): 200, leases.format("default"): 403,
+                 maps.format("kube-system"): 200, maps.format("default"): 403}
+        self.assertEqual({path: self.read(a, w, path)[0] for path in paths}, paths)
+
+    @lan.soak
+    def test_a_worker_of_the_last_release_enforces_policies_on_reduced_pods(self):
+        old = releases.program("pintle-kube")
+        a, b, w = self.host("a", pods=True), self.host("b"), self.host("w", pods=True)
+        for host in a, b, w:
+            host.install(old)
+            host.up({a: str, b: lambda: a.invite("--server"), w: a.invite}[host]())
+        policy(a, "closed", podSelector={"matchLabels": {"app": "db"}}, ingress=only_from("friend"))
+        db = Pod(a, "db", node=w).running()
+        stranger = Pod(a, "stranger", node=a, container=PASSWORD).running()
+        for host, program, is_whole in ((a, PINTLE_KUBE, True), (b, PINTLE_KUBE, False),
+                                        (b, old, True)):
+            host.install(program)
+            host.systemctl("restart")
+            friend = Pod(a, "friend", node=a).running()
+            wait_for(lambda friend=friend: reaches(friend, db.address), "the new peer")
+            self.assertFalse(reaches(stranger, db.address))
+            for server in a, b:
+                wait_for(lambda server=server, is_whole=is_whole: is_whole == (
+                    "swordfish" in self.read(server, w, stranger.path)[1]), "the worker's right")
+            friend.delete()
 
 
 @lan.soak
