@@ -44,6 +44,7 @@ struct log_queue {
     pthread_mutex_t lock;
     pthread_cond_t work, progress;
     struct line *first, *last;
+    TAILQ_HEAD(, log_waiter) waiters; /* in the order of their numbers, all above n_done */
     size_t held_bytes, held_bytes_max;
     uint64_t last_lost;    /* the highest number of a line that was dropped or not written */
     uint64_t n_unreported; /* lines that were lost and that no gap line has reported yet */
@@ -117,6 +118,16 @@ static uint64_t report_gap(struct log_queue *q, uint64_t n_missing)
     return written ? 0 : n_missing;
 }
 
+/* Under the lock. */
+static void tell_waiters(struct log_queue *q)
+{
+    struct log_waiter *waiter;
+    while ((waiter = TAILQ_FIRST(&q->waiters)) != NULL && waiter->number <= q->n_done) {
+        TAILQ_REMOVE(&q->waiters, waiter, link);
+        waiter->done(waiter);
+    }
+}
+
 static void *run_writer(void *arg)
 {
     struct log_queue *q = arg;
@@ -145,6 +156,7 @@ static void *run_writer(void *arg)
             note_loss(q, number);
         }
         q->n_done = number;
+        tell_waiters(q);
         pthread_cond_broadcast(&q->progress);
     }
     pthread_mutex_unlock(&q->lock);
@@ -205,10 +217,12 @@ static void write_directly(struct log_output output, enum log_level level, struc
 
 /* Queues a line and returns its number, or 0 if there is no memory. It uses plain malloc, because
  * xalloc would log its failure and so call this function again. */
-static uint64_t enqueue(struct log_queue *q, enum log_level level, struct slice text)
+static uint64_t enqueue(struct log_queue *q, enum log_level level, struct slice text, bool waits)
 {
     struct line *line = malloc(sizeof(*line) + text.len);
     if (line == NULL) {
+        q->n_losses++;
+        log_queues.n_dropped++;
         return 0;
     }
     memcpy(line->text, text.data, text.len);
@@ -227,7 +241,9 @@ static uint64_t enqueue(struct log_queue *q, enum log_level level, struct slice 
     *(q->first == NULL ? &q->first : &q->last->next) = line;
     q->last = line;
     pthread_cond_signal(&q->work);
-    await_line(q, number);
+    if (waits) {
+        await_line(q, number);
+    }
     pthread_mutex_unlock(&q->lock);
     return number;
 }
@@ -251,12 +267,35 @@ uint64_t log_queue_add(struct log_queue *queue, enum log_level level, struct sli
         write_directly(plain, level, line);
         return 0;
     }
-    uint64_t number = enqueue(queue, level, line);
-    if (number == 0) {
-        queue->n_losses++;
-        log_queues.n_dropped++;
+    return enqueue(queue, level, line, true);
+}
+
+uint64_t log_queue_post(struct log_queue *queue, enum log_level level, struct slice line)
+{
+    return enqueue(queue, level, line, false);
+}
+
+bool log_queue_wait_begin(struct log_queue *queue, struct log_waiter *waiter)
+{
+    pthread_mutex_lock(&queue->lock);
+    waiter->number = queue->n_added;
+    bool waits = waiter->number > queue->n_done;
+    if (waits) {
+        TAILQ_INSERT_TAIL(&queue->waiters, waiter, link);
     }
-    return number;
+    pthread_mutex_unlock(&queue->lock);
+    return waits;
+}
+
+bool log_queue_wait_cancel(struct log_queue *queue, struct log_waiter *waiter)
+{
+    pthread_mutex_lock(&queue->lock);
+    bool waits = waiter->number > queue->n_done;
+    if (waits) {
+        TAILQ_REMOVE(&queue->waiters, waiter, link);
+    }
+    pthread_mutex_unlock(&queue->lock);
+    return waits;
 }
 
 enum log_line_state log_queue_state_of(struct log_queue *queue, uint64_t number)
@@ -338,7 +377,7 @@ void log_queue_last_words(const char *text)
     if (has_any_writer()) {
         pthread_mutex_lock(&log_queues.lock);
         struct log_queue *q = find_shared(STDERR_FILENO);
-        queued = q != NULL && enqueue(q, LOG_FATAL, slice_str(text)) != 0;
+        queued = q != NULL && enqueue(q, LOG_FATAL, slice_str(text), true) != 0;
         pthread_mutex_unlock(&log_queues.lock);
         log_queue_flush_all();
     }
@@ -366,6 +405,7 @@ static struct log_queue *start(struct log_output *output, int standard_fd, log_g
     q->n_losses = 0;
     q->held_bytes_max = LOG_QUEUE_BYTES_MAX;
     q->closing = false;
+    TAILQ_INIT(&q->waiters);
     pthread_mutex_init(&q->lock, NULL);
     pthread_cond_init(&q->work, NULL);
     condition_init(&q->progress);

@@ -11,6 +11,8 @@
 #ifndef BASE_LOG_QUEUE_H
 #define BASE_LOG_QUEUE_H
 
+#include <sys/queue.h>
+
 #include "base/log_output.h"
 
 #define LOG_QUEUE_BYTES_MAX (1u << 20) /* of one output; over: the oldest lines are dropped */
@@ -39,6 +41,22 @@ void log_queue_set_limit(struct log_queue *queue, size_t bytes_max);
 
 /* Copies the line. Returns its number, or 0 if it was not queued. */
 uint64_t log_queue_add(struct log_queue *queue, enum log_level level, struct slice line);
+/* The same, but it does not wait for the line at all. Not for the child of a fork. */
+uint64_t log_queue_post(struct log_queue *queue, enum log_level level, struct slice line);
+
+/* For a caller that has to know when lines are out, and must not block its thread. */
+struct log_waiter {
+    /* The writer calls it with the queue locked, so it must neither block nor log. */
+    void (*done)(struct log_waiter *waiter);
+    uint64_t number;              /* private */
+    TAILQ_ENTRY(log_waiter) link; /* private */
+};
+
+/* Arranges a call of waiter->done for when all lines so far have been written or lost. Returns
+ * false, and arranges nothing, if they are already. */
+bool log_queue_wait_begin(struct log_queue *queue, struct log_waiter *waiter);
+/* Takes that back. Returns false if waiter->done has been called. */
+bool log_queue_wait_cancel(struct log_queue *queue, struct log_waiter *waiter);
 
 enum log_line_state { LOG_LINE_WAITS, LOG_LINE_WRITTEN, LOG_LINE_LOST };
 /* What has become of the line with this number. Only the highest lost number is kept, so a line

@@ -10,6 +10,7 @@
 #include <glob.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -365,6 +366,48 @@ static void the_process_ends_although_nobody_reads(void **state)
     }
 }
 
+struct counted_waiter {
+    struct log_waiter waiter; /* first, so that the waiter leads to the count */
+    _Atomic unsigned n_calls;
+};
+
+static void count_call(struct log_waiter *waiter)
+{
+    ((struct counted_waiter *)waiter)->n_calls++;
+}
+
+/* Every other waiter is canceled while the writer catches up, so either side may come first. */
+static void a_waiter_is_told_once_after_its_lines_unless_it_is_canceled(void **state)
+{
+    (void)state;
+    struct pipe p = small_pipe();
+    struct log_output *output = xalloc(sizeof(*output));
+    ASSERT(log_output_open(output, p.path, NULL, &(struct err_ctx){{0}}) == OK);
+    struct log_queue *queue = log_queue_open(&output, NULL);
+    struct counted_waiter waiters[FEW_LINES] = {0};
+    bool is_canceled[FEW_LINES] = {false};
+    assert_false(log_queue_wait_begin(queue, &waiters[0].waiter));
+    static const char more_than_a_pipe[1u << 17];
+    log_queue_post(queue, LOG_INFO, slice_of(more_than_a_pipe, sizeof(more_than_a_pipe)));
+    for (size_t i = 0; i < FEW_LINES; i++) {
+        log_queue_post(queue, LOG_INFO, slice_str(i == 0 ? "first\n" : "next\n"));
+        waiters[i].waiter.done = count_call;
+        assert_true(log_queue_wait_begin(queue, &waiters[i].waiter));
+    }
+    assert_int_equal(waiters[0].n_calls, 0);
+    is_canceled[0] = log_queue_wait_cancel(queue, &waiters[0].waiter);
+    assert_true(is_canceled[0]);
+    free(read_through(p.reading, "first"));
+    for (size_t i = 2; i < FEW_LINES; i += 2) {
+        is_canceled[i] = log_queue_wait_cancel(queue, &waiters[i].waiter);
+    }
+    log_queue_close(&queue);
+    for (size_t i = 0; i < FEW_LINES; i++) {
+        assert_int_equal(waiters[i].n_calls, !is_canceled[i]);
+    }
+    close_pipe(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +417,7 @@ int main(void)
         cmocka_unit_test(failed_writes_are_counted_and_reported_to_the_next_reader),
         cmocka_unit_test(two_loggers_of_one_stream_keep_their_order),
         cmocka_unit_test(threads_keep_their_order_across_rotated_files),
+        cmocka_unit_test(a_waiter_is_told_once_after_its_lines_unless_it_is_canceled),
         cmocka_unit_test(the_child_of_a_fork_writes_by_itself),
         cmocka_unit_test(a_late_reader_gets_all_lines_however_the_process_ends),
         cmocka_unit_test(the_process_ends_although_nobody_reads),

@@ -87,7 +87,9 @@ static struct kube_audit_config audit_config(struct program *p)
     struct kube_audit_config config = {
         .policy_file = option_text(f, OPT_AUDIT_POLICY_FILE),
         .log_path = option_text(f, OPT_AUDIT_LOG_PATH),
-        .log_is_strict = str_eq(mode, "blocking-strict"),
+        .log_mode = str_eq(mode, "batch")      ? AUDIT_BATCH
+                    : str_eq(mode, "blocking") ? AUDIT_BLOCKING
+                                               : AUDIT_BLOCKING_STRICT,
         .log = p->log,
         .webhook = apiserver_audit_webhook(p),
         .rotation =

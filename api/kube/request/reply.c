@@ -85,9 +85,11 @@ static void send_body(struct kube_request *r, int code, const struct kube_form *
     bytes_deinit(body);
 }
 
+/* A large reply cannot be held, so a write that waits for its audit event does not send one. */
 static bool is_large(const struct kube_request *r, const struct bytes *bulk)
 {
-    return bulk->len >= RECENT_TEXT_BYTES_MIN && r->exchange != NULL;
+    return bulk->len >= RECENT_TEXT_BYTES_MIN && r->exchange != NULL &&
+           (r->held_reply == NULL || str_eq(r->method, "GET"));
 }
 
 /* It may wait for a work slot, and the reply can then be a failure. */
@@ -234,7 +236,14 @@ void kube_reply_status(struct kube_request *r, const struct kube_status *status)
 void kube_reply_bytes(struct kube_request *r, int code, const char *content_type, struct slice body)
 {
     r->code = code;
-    if (r->exchange != NULL) {
+    if (r->held_reply != NULL) {
+        /* The handler takes the exchange for gone, and may free what its callbacks use. */
+        http_exchange_on_gone(r->exchange, NULL, NULL);
+        http_exchange_on_drain(r->exchange, NULL, NULL);
+        r->held_reply->content_type =
+            content_type != NULL ? str_copy(r->arena, content_type) : NULL;
+        r->held_reply->body = slice_of(str_of_slice(r->arena, body), body.len);
+    } else if (r->exchange != NULL) {
         http_respond(r->exchange, code, content_type, kube_reply_head(r, code, NULL), body);
     }
 }

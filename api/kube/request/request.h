@@ -29,6 +29,12 @@ struct kube_target {
     const char *name;      /* for list and watch also from a metadata.name field selector */
 };
 
+/* A reply in one piece that has not been sent yet. */
+struct kube_held_reply {
+    const char *content_type;
+    struct slice body; /* in the request's arena; its data is NULL until there is a reply */
+};
+
 struct kube_request {
     struct kube_server *server;
     struct task *task; /* NULL after the handler has returned */
@@ -71,6 +77,8 @@ struct kube_request {
     bool audit_reply;  /* and with that of the reply */
     struct slice request_json, reply_json; /* these objects, in the arena */
     struct val *reply_status;              /* of an audited request that got a Status; else NULL */
+    /* If set, kube_reply_bytes leaves the reply there, to be sent after its audit event. */
+    struct kube_held_reply *held_reply;
 
     /* Only for a request whose right is checked again while it lasts; see deps.h. */
     struct kube_deps *deps; /* NULL for all others */

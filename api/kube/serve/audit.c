@@ -8,8 +8,8 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/request/reply.h"
 #include "api/kube/serve/match.h"
-#include "base/back_off.h"
 #include "base/budget.h"
 #include "base/container.h"
 #include "base/files.h"
@@ -19,11 +19,16 @@
 
 /* These paths carry the settings that replace a dead sink, so no sink may delay or refuse them. */
 #define HOST_ROUTES "/pintle/v1/"
+#define HOST_AGENT "pintle-kube" /* of the requests that their handlers make within the process */
 
 #define SCRATCH_BYTES 8192u  /* holds an event without bodies */
 #define AGENT_BYTES_MAX 1024 /* as upstream; the rest is cut off */
 #define STRICT_WAIT_MS 5000u /* for a request's first event to be written; then the request fails */
-#define POLL_MS_MAX 64u
+/* A request waits for at least this long, and then looks this often for a reason to give up. */
+#define WAIT_STEP_MS 250u
+/* Of the requests that wait for the file; over: a further one gives up after its first step. */
+#define WAITING_BYTES_MAX ((size_t)64 << 20)
+#define TASK_BYTES ((size_t)64 << 10) /* what a request counts for, besides its arena */
 #define WARNING_PAUSE_MS 10000u
 
 struct kube_audit {
@@ -32,9 +37,20 @@ struct kube_audit {
     struct arena *scratch;         /* owned: one event */
     struct audit_webhook *webhook; /* owned; may be NULL */
     struct log_queue *file;        /* owned by the primary; may be NULL */
-    bool is_strict;
+    enum audit_mode mode;          /* of the file */
+    _Atomic size_t waiting_bytes;  /* the primary's counts, for all loops */
+    size_t waiting_bytes_max;
     uint64_t last_line; /* the number of this loop's last event in `file` */
     uint64_t warn_at_ms;
+};
+
+/* One task's wait for the file, on its stack. */
+struct file_wait {
+    struct log_waiter waiter;
+    struct loop_item wake;
+    struct loop *loop;
+    struct task *task;
+    bool is_done, is_draining;
 };
 
 static const char *group_error(struct arena *a, const struct val *entry)
@@ -158,7 +174,8 @@ enum err kube_audit_open(struct kube_server *server, struct kube_audit *primary,
     audit->scratch = xarena_create(SCRATCH_BYTES);
     audit->primary = primary != NULL ? primary : audit;
     audit->policy = audit->primary->policy;
-    audit->is_strict = config->log_is_strict && config->log_path != NULL;
+    audit->mode = config->log_path != NULL ? config->log_mode : AUDIT_BATCH;
+    audit->waiting_bytes_max = budget_of(memory_usable(), BUDGET_CACHE, WAITING_BYTES_MAX);
     audit->file = audit->primary->file;
     enum err e = primary == NULL ? read_policy(audit, config, ec) : OK;
     if (e == OK && config->webhook.kubeconfig != NULL) {
@@ -327,18 +344,93 @@ static void report_losses(struct kube_audit *audit, const struct kube_server *se
     }
 }
 
-/* Returns whether the line is in the file. It polls, because a stuck writer may outlive the loop. */
-static bool await_line(const struct kube_audit *audit, struct kube_request *r, uint64_t line)
+static void on_wake(struct loop *loop, struct loop_item *item)
 {
-    const bool never = false;
-    uint64_t end_ms = loop_now_ms(r->server->loop) + STRICT_WAIT_MS;
-    for (uint64_t pause_ms = 1;; pause_ms = back_off_next(pause_ms, 1, POLL_MS_MAX)) {
-        enum log_line_state state = log_queue_state_of(audit->file, line);
-        if (state != LOG_LINE_WAITS || loop_now_ms(r->server->loop) >= end_ms) {
-            return state == LOG_LINE_WRITTEN;
-        }
-        task_await_for(r->task, &never, pause_ms);
+    (void)loop;
+    struct file_wait *wait = CONTAINER_OF(item, struct file_wait, wake);
+    wait->is_done = true;
+    task_wake(wait->task);
+}
+
+/* On the writer's thread. */
+static void on_written(struct log_waiter *waiter)
+{
+    struct file_wait *wait = CONTAINER_OF(waiter, struct file_wait, waiter);
+    loop_post(wait->loop, &wait->wake);
+}
+
+static void on_drain(void *arg)
+{
+    ((struct file_wait *)arg)->is_draining = true;
+}
+
+/* Suspend until each event so far has been written to the file, or has failed. Returns false if the
+ * request gives up: at `end_ms`, without its client, at a shutdown, or because too many wait.
+ * The first step is granted in each case, so that a file that works turns no request away. */
+static bool await_file(const struct kube_audit *audit, struct kube_request *r, uint64_t end_ms)
+{
+    struct file_wait wait = {
+        .waiter.done = on_written, .wake.run = on_wake, .loop = r->server->loop, .task = r->task};
+    if (!log_queue_wait_begin(audit->file, &wait.waiter)) {
+        return true;
     }
+    http_exchange_on_drain(r->exchange, on_drain, &wait);
+    if (!task_await_for(r->task, &wait.is_done, WAIT_STEP_MS)) {
+        size_t bytes = TASK_BYTES + arena_used(r->arena);
+        bool has_room = (audit->primary->waiting_bytes += bytes) <= audit->waiting_bytes_max;
+        while (has_room && !wait.is_done && !wait.is_draining && loop_now_ms(wait.loop) < end_ms &&
+               !http_exchange_gone(r->exchange) &&
+               task_sleep_unless(r->task, &wait.is_done, WAIT_STEP_MS)) {
+        }
+        audit->primary->waiting_bytes -= bytes;
+    }
+    http_exchange_on_drain(r->exchange, NULL, NULL);
+    if (!wait.is_done && !log_queue_wait_cancel(audit->file, &wait.waiter)) {
+        task_await(r->task, &wait.is_done); /* The wake is on its way, and points into the stack. */
+    }
+    return wait.is_done;
+}
+
+/* In the mode `blocking`, a file that hangs must not get servers restarted or pods evicted, nor keep
+ * an operator from mending the cluster. */
+static bool is_vital(const struct kube_request *r)
+{
+    const struct kube_target *t = &r->target;
+    bool is_health =
+        !t->is_resource && (str_starts(r->path, "/healthz") || str_starts(r->path, "/livez") ||
+                            str_starts(r->path, "/readyz"));
+    return is_health ||
+           (t->is_resource && str_eq(t->group, "coordination.k8s.io") &&
+            str_eq(t->plural, "leases")) ||
+           (http_exchange_is_local(r->exchange) &&
+            str_eq(kube_header(r, "user-agent"), HOST_AGENT));
+}
+
+static struct kube_status *strict_failure(struct arena *a)
+{
+    return kube_internal_error(a, "failed to store audit event");
+}
+
+/* Returns the refusal of a request that the file has held up. If the policy omits the request's
+ * first event, the request still waits for the earlier ones, so that a file that hangs stops it. */
+static struct kube_status *await_start(struct kube_audit *audit, struct kube_request *r,
+                                       bool has_event)
+{
+    if (audit->mode == AUDIT_BLOCKING_STRICT) {
+        uint64_t line = audit->last_line;
+        bool passes = await_file(audit, r, loop_now_ms(r->server->loop) + STRICT_WAIT_MS) &&
+                      (!has_event || log_queue_state_of(audit->file, line) == LOG_LINE_WRITTEN);
+        return passes ? NULL : strict_failure(r->arena);
+    }
+    if (await_file(audit, r, r->deadline_ms)) {
+        return NULL;
+    }
+    bool is_late = loop_now_ms(r->server->loop) >= r->deadline_ms;
+    struct kube_status *refusal =
+        kube_fail(r->arena, is_late ? 504 : 429, is_late ? "Timeout" : "TooManyRequests",
+                  "the request was not carried out, because the server's audit log is blocked");
+    refusal->retry_after_s = is_late ? 0 : 1;
+    return refusal;
 }
 
 /* Queue the event for the log. Returns it, in the scratch arena; NULL if the stage is omitted. */
@@ -354,7 +446,7 @@ static struct val *record(struct kube_audit *audit, const struct kube_request *r
         struct bytes line = {0};
         kube_json_write(&line, event);
         bytes_add_str(&line, "\n");
-        audit->last_line = log_queue_add(audit->file, LOG_INFO, bytes_slice(&line));
+        audit->last_line = log_queue_post(audit->file, LOG_INFO, bytes_slice(&line));
         report_losses(audit, r->server);
         bytes_deinit(&line);
     }
@@ -383,13 +475,16 @@ struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_reque
         return NULL;
     }
     struct val *event = record(audit, r, trail, "RequestReceived");
-    bool must_wait = event != NULL && audit->is_strict;
+    bool has_event = event != NULL;
     event = audit->webhook != NULL ? val_copy(r->arena, event) : NULL;
     arena_reset(audit->scratch);
-    bool is_refused = must_wait && !await_line(audit, r, audit->last_line);
-    return (event == NULL || audit_webhook_deliver(audit->webhook, r, event)) && !is_refused
-               ? NULL
-               : kube_internal_error(r->arena, "failed to store audit event");
+    bool waits =
+        audit->mode == AUDIT_BLOCKING_STRICT || (audit->mode == AUDIT_BLOCKING && !is_vital(r));
+    struct kube_status *refusal = waits ? await_start(audit, r, has_event) : NULL;
+    r->held_reply = waits && refusal == NULL ? &trail->reply : NULL;
+    return event == NULL || audit_webhook_deliver(audit->webhook, r, event)
+               ? refusal
+               : strict_failure(r->arena);
 }
 
 void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
@@ -403,4 +498,17 @@ void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
         audit_webhook_queue(audit->webhook, audit->scratch, event);
     }
     arena_reset(audit->scratch);
+}
+
+void kube_audit_release_reply(struct kube_audit *audit, struct kube_request *r,
+                              struct audit_trail *trail)
+{
+    r->held_reply = NULL;
+    if (trail->reply.body.data != NULL) {
+        kube_audit_stage(audit, r, trail, "ResponseComplete");
+        trail->rule = NULL;
+        /* The request has been carried out, so even a late reply tells its true result. */
+        (void)await_file(audit, r, r->deadline_ms);
+        kube_reply_bytes(r, r->code, trail->reply.content_type, trail->reply.body);
+    }
 }

@@ -5,6 +5,8 @@
  * Callers     chain.c.
  * Thread      each loop has the component; the policy, the file and the webhook's queue are the
  *             primary's. A thread writes the file (base/log_queue.h), so it cannot block a loop.
+ *             In the blocking modes, a request's task waits for that thread before the request is
+ *             carried out, and again before its reply. See docs/decisions/0108-failing-neighbours.md.
  */
 #ifndef API_KUBE_SERVE_AUDIT_H
 #define API_KUBE_SERVE_AUDIT_H
@@ -14,7 +16,7 @@
 struct kube_audit_config {
     const char *policy_file;      /* --audit-policy-file; may be NULL */
     const char *log_path;         /* --audit-log-path; "-" is standard output; may be NULL */
-    bool log_is_strict;           /* a request fails if its first event cannot be written */
+    enum audit_mode log_mode;     /* --audit-log-mode */
     struct log_rotation rotation; /* with file_bytes_max 0 the file is never rotated */
     struct logger *log;           /* is told of mistakes in the policy that do no harm */
     struct audit_webhook_config webhook;
@@ -29,6 +31,7 @@ struct audit_trail {
     struct val *source_ips;
     int64_t received_us;
     const struct kube_status *failure; /* the caller sets it */
+    struct kube_held_reply reply;
 };
 
 /* *out is NULL unless there is a policy, and a log or a webhook. Errors name the file and the error
@@ -41,11 +44,15 @@ void kube_audit_end_webhook(struct kube_audit *audit);
 void kube_audit_close(struct kube_audit **audit);
 
 /* After authentication: choose the rule and log the stage RequestReceived. `audit` may be NULL.
- * With a blocking webhook or a strict log it suspends, and in a strict mode it may fail. */
+ * In the blocking modes it suspends, and may fail. It may set r->held_reply. */
 struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_request *r,
                                      struct audit_trail *trail);
 /* Log the stage "ResponseStarted" or "ResponseComplete". */
 void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
                       const struct audit_trail *trail, const char *stage);
+/* When the handler has returned: if a reply was held, log the stage ResponseComplete, wait for the
+ * file, and send the reply. No further stage is logged then. */
+void kube_audit_release_reply(struct kube_audit *audit, struct kube_request *r,
+                              struct audit_trail *trail);
 
 #endif

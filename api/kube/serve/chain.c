@@ -256,6 +256,7 @@ static void run(struct task *task, void *arg)
     if (r->audited && (r->holds > 1 || kube_target_is_long_running(&r->target))) {
         kube_audit_stage(serve->audit, r, &p->trail, "ResponseStarted");
     }
+    kube_audit_release_reply(serve->audit, r, &p->trail);
     r->task = NULL;
     atomic_fetch_sub_explicit(request_count(r), 1, memory_order_relaxed);
     kube_request_release(&r);

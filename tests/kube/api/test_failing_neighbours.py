@@ -12,6 +12,7 @@ from rigs.hosts import start_three
 from rigs.kms_plugin import Plugin
 
 SECRETS = "/api/v1/namespaces/default/secrets"
+LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 
 
 def named(name):
@@ -91,21 +92,33 @@ class Watches(unittest.TestCase):
 
 
 class AuditLog(unittest.TestCase):
-    def start_blocked(self, mode):
-        """The log is a full pipe."""
-        plane = self.enterContext(Plane(serve=False))
+    """The log is a pipe. It has the requests for Secrets and Leases, and those for /livez."""
+
+    def start(self, mode, omitted=(), log="audit"):
+        self.plane = plane = self.enterContext(Plane(serve=False))
         os.mkfifo(plane.root / "audit")
+        (plane.root / "full").symlink_to("/dev/full")
         self.pipe = os.open(plane.root / "audit", os.O_RDWR | os.O_NONBLOCK)
         self.addCleanup(os.close, self.pipe)
+        (plane.root / "policy").write_text(json.dumps({
+            "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": omitted,
+            "rules": [{"level": "None", "users": ["system:apiserver"]},
+                      {"level": "Request", "resources": [{"resources": ["secrets"]}]},
+                      {"level": "Metadata", "resources": [{"group": "coordination.k8s.io"}]},
+                      {"level": "Metadata", "nonResourceURLs": ["/livez"]}]}))
+        return plane.start_apiserver([f"--audit-policy-file={plane.dir}/policy",
+                                      f"--audit-log-path={plane.dir}/{log}",
+                                      *([f"--audit-log-mode={mode}"] if mode else [])])
+
+    def start_blocked(self, mode=None, omitted=()):
+        started = self.start(mode, omitted)
         with contextlib.suppress(BlockingIOError):
             while True:
                 os.write(self.pipe, b"\n" * 4096)
-        (plane.root / "policy").write_text(json.dumps({
-            "apiVersion": "audit.k8s.io/v1", "kind": "Policy",
-            "rules": [{"level": "Request", "resources": [{"resources": ["secrets"]}]}]}))
-        return plane.start_apiserver([f"--audit-policy-file={plane.dir}/policy",
-                                      f"--audit-log-path={plane.dir}/audit",
-                                      f"--audit-log-mode={mode}"])
+        return started
+
+    def send(self, api, *request):
+        return self.enterContext(contextlib.closing(api.send(*request)))
 
     def read_events(self, count):
         text = bytearray()
@@ -116,8 +129,48 @@ class AuditLog(unittest.TestCase):
         wait_for(has_all, "the events", despite=BlockingIOError)
         return [json.loads(line) for line in text.splitlines() if line]
 
-    def test_requests_pass_and_their_events_follow_in_order(self):
-        api = self.start_blocked("blocking")[1]
+    def test_by_default_a_request_is_carried_out_only_after_its_event(self):
+        api = self.start_blocked()[1]
+        waiting = self.send(api, "POST", SECRETS, named("early"))
+        status, answer = api.call("POST", f"{SECRETS}?timeout=1s", named("late"))
+        self.assertEqual((status, "audit log is blocked" in answer["message"]), (504, True))
+        self.read_events(3)
+        self.assertEqual(waiting.getresponse().status, 201)
+        self.assertEqual([item["metadata"]["name"] for item in api.ok("GET", SECRETS)["items"]],
+                         ["early"])
+
+    def test_without_the_first_stage_a_write_waits_for_its_reply_and_stops_the_next(self):
+        api = self.start_blocked(omitted=["RequestReceived"])[1]
+        other = self.plane.start_apiserver()[1]
+        waiting = self.send(api, "POST", SECRETS, {**named("a"), "data": {"a": "a" * 100_000}})
+        wait_for(lambda: other.call("GET", f"{SECRETS}/a")[0] == 200, "the write")
+        wait_for(lambda: api.call("GET", f"{SECRETS}?timeout=1s")[0] == 504, "its event")
+        self.assertEqual(api.call("POST", f"{SECRETS}?timeout=1s", named("b"))[0], 504)
+        waiting.sock.settimeout(0.1)
+        self.assertRaises(TimeoutError, waiting.sock.recv, 1)
+        waiting.sock.settimeout(api.seconds)
+        self.assertEqual(self.read_events(1)[0]["responseStatus"]["code"], 201)
+        self.assertEqual(json.load(waiting.getresponse()), other.ok("GET", f"{SECRETS}/a"))
+        self.assertEqual(other.call("GET", f"{SECRETS}/b")[0], 404)
+
+    def test_a_crowd_is_bounded_and_holds_up_no_health_check_lease_or_shutdown(self):
+        server, api = self.start_blocked()
+        large = json.dumps({**named("a"), "data": {"a": "a" * 2_900_000}}).encode()
+        crowd = [self.send(api, "POST", SECRETS, large) for _ in range(24)]
+        wait_for(lambda: api.call("POST", f"{SECRETS}?timeout=1s", large)[0] == 429, "no room")
+        api.ok("GET", "/livez")
+        api.ok("POST", LEASES, named("a"))
+        server.stop()
+        self.assertEqual({waiting.getresponse().status for waiting in crowd}, {429})
+
+    def test_a_failed_write_holds_no_request(self):
+        api = self.start(None, log="full")[1]
+        api.ok("POST", SECRETS, named("a"))
+        api.ok("GET", SECRETS)
+        self.assertRegex(api.ok("GET", "/metrics"), rb'audit_error_total{plugin="log"} [1-9]')
+
+    def test_in_the_mode_batch_requests_pass_and_their_events_follow_in_order(self):
+        api = self.start_blocked("batch")[1]
         paths = [f"{SECRETS}?{number}" for number in range(5)]
         for path in paths:
             api.ok("GET", path)

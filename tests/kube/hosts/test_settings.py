@@ -500,6 +500,24 @@ class Harmful(Case):
         self.assertTrue(a.get(SECRETS) and b.get(SECRETS))
 
     @lan.soak
+    def test_a_blocked_audit_log_keeps_root_from_no_repair(self):
+        a, w = self.cluster("a", "w")
+        everything = put(a, "policy.yaml", {**POLICY, "rules": [{"level": "Metadata"}]})
+        a.up(f"--audit-policy-file={everything} --audit-log-path={HOME}/logs/audit.log")
+        a.sh(f"cd {HOME}/logs; mkfifo -m 666 pipe; mv pipe audit.log")
+        pipe = os.open(f"{a.disk}/logs/audit.log", os.O_RDWR)
+        self.addCleanup(os.close, pipe)
+        a.systemctl("restart")
+        wait_for(lambda: a.call("GET", f"{SECRETS}?timeout=1s")[0] == 504, "a full pipe")
+        a.await_heartbeat(w.name)
+        self.assertTrue(a.faults())
+        a.kube("revoke ann")
+        w.power_off()
+        a.kube("remove --force w")
+        a.up("--unset=audit-policy-file,audit-log-path")
+        self.assertTrue(a.get(SECRETS))
+
+    @lan.soak
     def test_root_unsets_a_flag_that_keeps_all_servers_from_starting(self):
         hosts = a, b, c = self.cluster("abc")
         a.up(audit(a))
