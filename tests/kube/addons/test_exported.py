@@ -1,6 +1,7 @@
-"""The manual's move from k3s, with an export of a running cluster of upstream's programs."""
+"""Exports of a running cluster of upstream's programs, also in the manual's move from k3s."""
 import json
 import os
+import pathlib
 import unittest.mock
 
 import addon
@@ -90,6 +91,27 @@ spec:
 """
 DISKS = [VOLUME % (f"disk-{number}", "manual", f"/srv/disk-{number}") for number in range(3)]
 OWNERS = ["db-0", "db-1", "db-2", "wiki"]
+# Each run adds a line with its pod's name to /srv/runs/log.
+RUN = """{restartPolicy: Never, volumes: [{name: runs, hostPath: {path: /srv/runs}}], containers: [{
+  name: c, image: busybox:1.37, command: [sh, -c, 'echo $HOSTNAME >>/runs/log; exit %d'],
+  volumeMounts: [{name: runs, mountPath: /runs}]}]}"""
+WORK = """
+{apiVersion: batch/v1, kind: CronJob, metadata: {name: bill}, spec: {schedule: '* * * * *',
+ successfulJobsHistoryLimit: 99, jobTemplate: {spec: {template: {spec: %s}}}}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: done}, spec: {template: {spec: %s}}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: failed},
+ spec: {backoffLimit: 0, template: {spec: %s}}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: once}, spec: %s}
+---
+{apiVersion: v1, kind: Service, metadata: {name: hung, finalizers: [example.com/gone]},
+ spec: {ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, spec: {storageClassName: manual, %s},
+ metadata: {name: hung, finalizers: [example.com/gone]}}
+""" % (RUN % 0, RUN % 0, RUN % 1, RUN % 0, CLAIM)
 
 
 def find_etcd():
@@ -131,22 +153,29 @@ class Export(addon.TestCase):
         self.assertEqual(wait_for(logs, "the applications", despite=AssertionError, pause_max_s=1),
                          [f"600 {owner}{' start' * starts}" for owner in OWNERS])
 
-    def run_applications(self, old):
-        def apply(text):
-            write(f"{old.home}/applied.yaml", text)
-            run("kubectl", "-n", "shop", "apply", "-f", f"{old.home}/applied.yaml")
+    def start_hosts(self):
+        old, a = self.start_upstream(), self.host("a", pods=True)
+        for host in old, a:  # in place of rsync
+            host.sh(f"mkdir -p {self.folder}/srv && mount --bind {self.folder}/srv /srv")
+        return old, a
 
+    def apply_upstream(self, text):
+        write(f"{self.folder}/applied.yaml", text)
+        run("kubectl", "-n", "shop", "apply", "-f", f"{self.folder}/applied.yaml")
+
+    def run_applications(self, old):
         def kubectl(line):
             return self.shell(old, f"k3s kubectl {line}")
 
         old.sh(f"install -d -m 777 /srv/disk-0 /srv/disk-1 /srv/disk-2 {STORAGE}/pvc-1_shop_wiki")
         kubectl("create namespace shop")
-        apply(APPLICATIONS + VOLUME % ("pvc-1", "local-path", f"{STORAGE}/pvc-1_shop_wiki"))
+        self.apply_upstream(
+            APPLICATIONS + VOLUME % ("pvc-1", "local-path", f"{STORAGE}/pvc-1_shop_wiki"))
         write(f"{self.folder}/wiki/Chart.yaml", "{apiVersion: v2, name: wiki, version: 1.0.0}")
         write(f"{self.folder}/wiki/templates/all.yaml", CHART)
         self.shell(old, f"k3s helm install -n shop wiki {self.folder}/wiki")
         for ordinal, disk in enumerate([1, 2, 0]):  # an order that no binder would choose
-            apply(DISKS[disk])
+            self.apply_upstream(DISKS[disk])
             wait_for(lambda: kubectl(f"get pv disk-{disk} -o jsonpath={{.spec.claimRef.name}}"),
                      f"the claim of db-{ordinal}", pause_max_s=1)
         self.await_logs(kubectl, 1)
@@ -166,9 +195,7 @@ class Export(addon.TestCase):
                          f"system:serviceaccount:shop:{name}")
 
     def test_each_application_has_its_data_and_all_can_be_deleted(self):
-        old, a = self.start_upstream(), self.host("a", pods=True)
-        for host in old, a:  # in place of rsync
-            host.sh(f"mkdir -p {self.folder}/srv && mount --bind {self.folder}/srv /srv")
+        old, a = self.start_hosts()
         self.run_applications(old)
         write(f"{self.folder}/srv/cluster/manifests/disks.yaml", "".join(DISKS))
         self.follow_recipe(old, "Collect the manifests", 1, {",configmap ": ",configmap,job "},
@@ -185,17 +212,90 @@ class Export(addon.TestCase):
             self.assertNotIn("Warning: /srv", said)
             for name in "ci", "default":
                 self.check_token(a, name)
-        a.kubectl("-n shop wait job/report --for=condition=Complete --timeout=80s")
+        self.assertIn("Job shop/report: left out, because it had finished", said)
         wait_for(lambda: a.get(f"{SHOP}/services/db")["status"]["loadBalancer"].get(
             "ingress", [{}])[0].get("ip") == a.address, "the LoadBalancer's address")
         a.await_health()
 
-        self.shell(a, f"""helm upgrade -n shop wiki {self.folder}/wiki --force-conflicts
-            helm uninstall -n shop wiki --wait --timeout=80s""")
+        self.shell(a, f"helm upgrade -n shop wiki {self.folder}/wiki --force-conflicts")
+        said = a.up("--manifests /srv/cluster/manifests")
+        self.assertIn("Deployment shop/wiki: not applied", said)
+        wiki = a.get("/apis/apps/v1/namespaces/shop/deployments/wiki")
+        self.assertEqual(wiki["spec"]["minReadySeconds"], 2)
+        self.shell(a, "helm uninstall -n shop wiki --wait --timeout=80s")
         a.kubectl("-n shop delete statefulset/db service/db --timeout=80s")
         wait_for(lambda: a.get(f"{SHOP}/persistentvolumeclaims")["items"] == [], "no claims")
         a.kubectl("delete namespace shop --timeout=80s")
         a.kubectl("delete pv --all --timeout=80s")
+        a.await_health()
+
+    def live(self, old):
+        """Leaves finished work, a spare claim, a released volume and deletions that hang."""
+        def kubectl(line):
+            return self.shell(old, f"k3s kubectl -n shop {line}")
+
+        self.run_applications(old)
+        old.sh("install -d -m 777 /srv/runs /srv/hung /srv/wiki")
+        self.apply_upstream(WORK + VOLUME % ("hung", "manual", "/srv/hung"))
+        kubectl("wait pvc/hung --for=jsonpath={.status.phase}=Bound --timeout=80s")
+        kubectl("delete service/hung pvc/hung pv/disk-1 --wait=false")
+
+        # The claim of the wiki is made again, and gets another volume.
+        self.shell(old, "k3s helm uninstall -n shop wiki --wait --timeout=80s")
+        kubectl("wait pv/pvc-1 --for=jsonpath={.status.phase}=Released --timeout=80s")
+        self.apply_upstream(VOLUME % ("pvc-2", "local-path", "/srv/wiki"))
+        self.shell(old, f"k3s helm install -n shop wiki {self.folder}/wiki")
+        self.await_logs(kubectl, 1)
+
+        kubectl("scale statefulset/db --replicas=2")
+        kubectl("wait pod/db-2 --for=delete --timeout=80s")
+        kubectl("wait job/done --for=condition=Complete --timeout=80s")
+        kubectl("wait job/failed --for=condition=Failed --timeout=80s")
+        kubectl("wait pod/once --for=jsonpath={.status.phase}=Succeeded --timeout=80s")
+        kubectl("wait cronjob/bill --for=jsonpath={.status.lastSuccessfulTime} --timeout=100s")
+
+    def test_a_cluster_that_has_lived_repeats_no_work_and_keeps_its_data(self):
+        def names(kubectl, kinds):
+            return set(kubectl(f"-n shop get {kinds} -o name").split())
+
+        def bindings(kubectl):
+            claims = json.loads(kubectl("-n shop get pvc -o json"))["items"]
+            return {claim["metadata"]["name"]: claim["spec"]["volumeName"] for claim in claims
+                    if claim["status"]["phase"] == "Bound"}
+
+        def former(line):
+            return self.shell(old, f"k3s kubectl {line}")
+
+        old, a = self.start_hosts()
+        self.live(old)
+        bound, jobs = bindings(former), names(former, "jobs")
+        old.sh("mkdir /srv/export")
+        former("get all,pv,pvc -A -o yaml >/srv/export/all.yaml")
+        former("get namespace shop -o yaml >/srv/export/namespace.yaml")
+        old.power_off()
+        log = pathlib.Path(self.folder, "srv/runs/log")
+        log.write_text("", "utf-8")
+
+        said = a.up("--manifests /srv/export")
+        for name in ("Service shop/hung", "Claim shop/hung", "Volume hung", "Volume pvc-1",
+                     "Job shop/done", "Job shop/failed", "Pod shop/once", "Pod shop/db-0"):
+            self.assertIn(f"{name}: left out, because", said)
+        self.assertNotIn("Warning: /srv", said + a.up("--manifests /srv/export"))
+        a.kubectl("-n shop scale statefulset/db --replicas=3")
+        self.await_logs(a.kubectl, 2)
+        del bound["hung"]
+        self.assertEqual(bindings(a.kubectl), bound)
+        self.assertEqual({name.split("/")[1] for name in names(a.kubectl, "pv,service")},
+                         {*bound.values(), "db"})
+
+        # The CronJob goes on, and its next runs are all the work that is done.
+        runs = wait_for(lambda: log.read_text("utf-8").split(), "a run", 200, pause_max_s=1)
+        new_jobs = names(a.kubectl, "jobs")
+        self.assertEqual(new_jobs & jobs, set())
+        self.assertLessEqual({f"job.batch/{pod.rsplit('-', 1)[0]}" for pod in runs}, new_jobs)
+        for pod in a.get(f"{SHOP}/pods")["items"]:
+            self.assertIn("ownerReferences", pod["metadata"], pod["metadata"]["name"])
+        self.assertEqual(len(names(a.kubectl, "replicasets")), 1)
         a.await_health()
 
 
