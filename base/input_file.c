@@ -97,6 +97,14 @@ bool input_file_is_special(const char *path)
     return stat(path, &st) == 0 && (gives_once(path, &st) || descriptor_of(path) >= 0);
 }
 
+enum err input_file_refuse_pipe(const char *path, struct err_ctx *ec)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && gives_once(path, &st)
+               ? err_set(ec, ERR_INVALID, "%s is a pipe: save its content in a file first", path)
+               : OK;
+}
+
 enum err input_file_read(const char *path, size_t bytes_max, struct bytes *out, struct err_ctx *ec)
 {
     struct stat st;

@@ -8,6 +8,7 @@
 
 #include "base/files.h"
 #include "base/hash.h"
+#include "base/input_file.h"
 #include "base/mem.h"
 #include "recovery/backup/label.h"
 
@@ -61,14 +62,16 @@ bool attachment_find(struct slice tail, struct slice *content)
 
 enum err attachment_read(const char *path, struct bytes *out, struct err_ctx *ec)
 {
+    if (input_file_refuse_pipe(path, ec) != OK) {
+        return ERR_INVALID;
+    }
     FILE *file = fopen(path, "re");
     if (file == NULL) {
         (void)files_fail("open", path, ec);
         return ERR_IO;
     }
-    /* The seek fails in a file that is shorter than TAIL_BYTES, and in a pipe. Those are read from
-     * their start. */
-    if (fseeko(file, -(off_t)TAIL_BYTES, SEEK_END) != 0 && errno != EINVAL && errno != ESPIPE) {
+    /* The seek fails in a file that is shorter than TAIL_BYTES, which is read from its start. */
+    if (fseeko(file, -(off_t)TAIL_BYTES, SEEK_END) != 0 && errno != EINVAL) {
         enum err e = files_fail("read", path, ec);
         (void)fclose(file); /* only read */
         return e;

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/files.h"
+#include "base/input_file.h"
 #include "engine/check.h"
 #include "engine/engine_internal.h"
 #include "recovery/migrate/layout.h"
@@ -100,7 +101,11 @@ enum err store_file_open(const char *path, struct store_file *file, struct err_c
         return err_set(ec, ERR_INVALID,
                        "read %s: is a directory; name a snapshot or member/snap/db", path);
     }
-    enum err e = open_content(file, ec);
+    enum err e = input_file_refuse_pipe(path, ec);
+    if (e != OK) {
+        return e;
+    }
+    e = open_content(file, ec);
     bool is_zstd = file->packed != NULL;
     if (is_zstd && (e == ERR_UNSUPPORTED || file->is_lmdb)) {
         e = open_unpacked(path, file, ec);

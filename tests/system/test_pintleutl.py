@@ -223,6 +223,8 @@ class Restore(Base):
             self.assertEqual(r.returncode, 1, f"case {i}: {r.stderr}")
             self.assertIn("Error: ", r.stderr)
             self.assertFalse(os.path.exists(data), f"case {i}")
+        os.mkfifo(pipe := os.path.join(self.dir, "pipe"))
+        self.assertIn("is a pipe", utl("snapshot", "restore", pipe, "--data-dir", data).stderr)
         with open(self.path, "wb") as f:
             f.write(good)
         os.mkdir(data)
