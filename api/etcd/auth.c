@@ -346,7 +346,8 @@ static void login_refuse(struct work *w, enum err e)
                  F_STR("user-name", w->login->name));
     }
     if (e != ERR_AUTH_NOT_ENABLED) {
-        log_warn(server_of(w->call)->cfg.log, "invalid authentication was requested", F_STR("user", w->login->name), F_STR("error", err_text(e)));
+        log_warn(server_of(w->call)->cfg.log, "invalid authentication was requested", F_STR("user", w->login->name),
+                 F_STR("remote", grpc_call_origin(w->call)->address), F_STR("error", err_text(e)));
     }
     work_drop(w);
     status_finish(w->call, e);

@@ -63,6 +63,9 @@ class Lines(Case):
         self.assertEqual(self.said(m, "added a user")[0]["user-name"], "root")
         self.assertEqual(self.said(m, "granted a role to a user")[0]["added-role-name"], "root")
         self.assertEqual(len(self.said(m, "enabled authentication")), 1)
+        ask(m.server, "/v3/auth/authenticate", {"name": "root", "password": "hunter2?"})
+        self.assertRegex(self.said(m, "invalid authentication was requested")[0]["remote"],
+                         r"^127\.0\.0\.1:\d+$")
         self.assertNotIn("hunter2", m.server.log_text())
 
     def test_the_way_out_of_a_full_store(self):
