@@ -20,6 +20,8 @@
 #define ISSUED_FOR "pki/issued-for"
 #define KUBECONFIG "admin.kubeconfig"
 #define SCRATCH "pki/next" /* the stem of a pair that is not in place yet */
+#define ASIDE "pki/set-aside"
+#define EMBEDDED_KEY "client-key-data"
 #define CHECK_MS 500u
 #define RETRY_MAX_MS 60000u
 
@@ -58,6 +60,63 @@ static const char *subject_part(struct arena *a, struct slice pem, int nid)
     }
     X509_free(certificate);
     return str_copy(a, text);
+}
+
+/* Whether `pem` is a certificate that neither the CA `issuer_stem` has signed, nor a CA that Pintle
+ * had made and has replaced since the last certificates were issued. */
+static bool is_foreign(struct arena *a, const struct host *host, struct slice pem,
+                       const char *issuer_stem, const char **error)
+{
+    if (pki_dates_of(pem).until_s == 0 ||
+        pki_is_signed_by(pem, read_of(a, host, issuer_stem, "crt", error))) {
+        return false;
+    }
+    STRINGS_EACH (former, pki_split(a, datadir_read(a, host, ISSUED_FOR, error))) {
+        if (authority_own_name(a, slice_str(*former), basename(issuer_stem)) != NULL &&
+            pki_is_signed_by(pem, slice_str(*former))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Copies the operator's files, which are about to be replaced, into a folder below ASIDE. Their
+ * content names the folder, so a repeated attempt makes no further one. */
+static const char *set_aside(struct arena *a, const struct host *host, const char *const *names)
+{
+    const char *error = NULL;
+    const char *all = "";
+    STRINGS_EACH (name, names) {
+        all = str_printf(a, "%s%s", all, pki_digest(a, datadir_read(a, host, *name, &error)));
+    }
+    const char *folder = str_printf(a, ASIDE "/%.12s", pki_digest(a, slice_str(all)));
+    STRINGS_EACH (name, names) {
+        struct slice content = datadir_read(a, host, *name, &error);
+        if (error == NULL) {
+            error = datadir_write(a, host, path_join(a, folder, basename(*name)), content);
+        }
+    }
+    if (error == NULL) {
+        log_warn(host->log, "replacing credentials that this server has not issued",
+                 F_STR("file", names[0]), F_STR("kept-in", datadir_path(a, host, folder)));
+    }
+    return error;
+}
+
+static const char *set_pair_aside(struct arena *a, const struct host *host, const char *stem)
+{
+    return set_aside(a, host,
+                     STRINGS(str_printf(a, "%s.crt", stem), str_printf(a, "%s.key", stem)));
+}
+
+static const char *set_foreign_aside(struct arena *a, const struct host *host,
+                                     const struct pki_certificate *wanted)
+{
+    const char *error = NULL;
+    struct slice old = read_of(a, host, wanted->stem, "crt", &error);
+    return is_foreign(a, host, old, wanted->issuer_stem, &error) && error == NULL
+               ? set_pair_aside(a, host, wanted->stem)
+               : error;
 }
 
 /* If the administrator's key is lost, this adds its fingerprint to CERTIFICATES_FORMER_KEYS. Copies
@@ -121,7 +180,10 @@ static const char *issue_with_new_key(struct arena *a, const struct host *host,
 {
     const char *from = datadir_path(a, host, SCRATCH);
     const char *to = datadir_path(a, host, wanted.stem);
-    const char *error = drop_unused_key(a, str_printf(a, "%s.key", from));
+    const char *error = set_foreign_aside(a, host, &wanted);
+    if (error == NULL) {
+        error = drop_unused_key(a, str_printf(a, "%s.key", from));
+    }
     if (error != NULL) {
         return error;
     }
@@ -139,9 +201,22 @@ static const char *issue_with_new_key(struct arena *a, const struct host *host,
     return NULL;
 }
 
-/* Issues the certificate if it is needed. One that the operator has supplied stays while it is
- * valid. One that another CA has signed is replaced with a new key, because a leak of the old key
- * may be why that CA was replaced. */
+/* Whether the CA is another one than when the last certificates were issued. The first certificate
+ * in ISSUED_FOR is that of the main CA, which a renewal or a longer bundle does not replace. */
+static bool issuer_is_new(struct arena *a, const struct host *host, const char *stem,
+                          const char **error)
+{
+    struct slice before = datadir_read(a, host, ISSUED_FOR, error);
+    struct slice now = read_of(a, host, stem, "crt", error);
+    return str_eq(stem, administrator.issuer_stem)
+               ? !str_eq(str_or(pki_fingerprint(a, before), ""),
+                         str_or(pki_fingerprint(a, now), ""))
+               : strstr((const char *)before.data, (const char *)now.data) == NULL;
+}
+
+/* Issues the certificate if it is needed. One that the operator has supplied stays until it expires,
+ * or until the CA is replaced, after which the hosts trust only the new CA. A certificate of another
+ * CA is replaced with a new key, because a leak of the old key may be why that CA was replaced. */
 static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
                                struct pki_certificate wanted, bool changed)
 {
@@ -150,11 +225,16 @@ static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
     struct slice old = read_of(a, host, wanted.stem, "crt", &error);
     bool is_own = pki_is_signed_by(old, read_of(a, host, wanted.issuer_stem, "crt", &error));
     struct pki_validity life = life_of(a, host, wanted.stem, &error);
+    bool stays = !is_own && pki_is_whole(old) && life.until_s > pki_now_s() &&
+                 !issuer_is_new(a, host, wanted.issuer_stem, &error);
     if (error != NULL) {
         return error;
     }
-    if (changed || !pki_is_whole(old) || !pki_is_valid(life, pki_now_s()) ||
-        (is_own && pki_is_due(life, PKI_VALID_DAYS))) {
+    if (stays && changed) {
+        log_warn(host->log, "keeping a certificate that the cluster has not signed",
+                 F_STR("file", wanted.stem), F_STR("needed-names", str_join(a, wanted.hosts, ",")));
+    }
+    if (!stays && (changed || !pki_is_whole(old) || pki_is_due(life, PKI_VALID_DAYS))) {
         error = pki_dates_of(old).until_s != 0 && !is_own ? issue_with_new_key(a, host, wanted)
                                                           : issue(a, host, wanted);
         if (error != NULL) {
@@ -233,7 +313,14 @@ static const char *ensure_kubelet_authority(struct arena *a, struct server_certi
         if (error != NULL || key.len == 0) {
             return str_or(error, "authority/ca.key holds no key");
         }
-        error = datadir_update(a, host, "pki/kubelet-ca.key", key);
+        const char *name =
+            subject_part(a, read_of(a, host, wanted.stem, "crt", &error), NID_commonName);
+        if (error == NULL && !str_in(name, STRINGS("", wanted.common_name))) {
+            error = set_pair_aside(a, host, wanted.stem);
+        }
+        if (error == NULL) {
+            error = datadir_update(a, host, "pki/kubelet-ca.key", key);
+        }
         if (error != NULL) {
             return error;
         }
@@ -274,8 +361,38 @@ static bool kubeconfig_fits(struct arena *a, const struct host *host, const char
                          pki_validity_of(certificate, config.tls.key_pem).until_s != 0;
 }
 
+/* A kubeconfig with any other key than that of this server's administrator is the operator's. It
+ * stays while it is valid and leads to this server, unless the caller `insists`. Otherwise it is
+ * set aside. Returns whether it stays. */
+static bool spare_kubeconfig(struct arena *a, const struct server_certificates *c, bool insists,
+                             const char **error)
+{
+    const struct host *host = c->host;
+    const char *key =
+        strstr((const char *)datadir_read(a, host, KUBECONFIG, error).data, EMBEDDED_KEY);
+    if (key == NULL) {
+        return false;
+    }
+    struct kubeconfig config;
+    bool loads = kubeconfig_load(a, datadir_path(a, host, KUBECONFIG), NULL, &config,
+                                 &(struct err_ctx){{0}}) == OK;
+    struct slice pem = loads ? config.tls.cert_pem : slice_str("");
+    bool is_usual = str_eq(subject_part(a, pem, NID_commonName), administrator.common_name) &&
+                    !is_foreign(a, host, pem, administrator.issuer_stem, error);
+    if (is_usual && strstr(key + 1, EMBEDDED_KEY) == NULL) {
+        return false;
+    }
+    bool stays = loads && !is_usual && !insists && str_eq(config.server, c->url) &&
+                 slice_eq(config.tls.ca_pem, slice_str(authority_certificates(a, host, error))) &&
+                 pki_validity_of(pem, config.tls.key_pem).until_s > pki_now_s();
+    if (!stays && *error == NULL) {
+        *error = set_aside(a, host, STRINGS(KUBECONFIG));
+    }
+    return stays;
+}
+
 static const char *ensure_kubeconfig(struct arena *a, const struct server_certificates *c,
-                                     bool changed)
+                                     bool changed, bool insists)
 {
     const struct host *host = c->host;
     const char *error = NULL;
@@ -284,6 +401,7 @@ static const char *ensure_kubeconfig(struct arena *a, const struct server_certif
     const char *text =
         authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate, key, &error);
     bool fits = !changed && kubeconfig_fits(a, host, text, certificate, &error);
+    fits = fits || (error == NULL && spare_kubeconfig(a, c, insists, &error));
     return error != NULL || fits ? error : datadir_write(a, host, KUBECONFIG, slice_str(text));
 }
 
@@ -339,7 +457,7 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
     if (error != NULL) {
         return error;
     }
-    error = ensure_kubeconfig(a, c, changed);
+    error = ensure_kubeconfig(a, c, changed, false);
     if (error != NULL) {
         return error;
     }
@@ -418,7 +536,11 @@ const char *certificates_ensure_administrator(struct arena *a, const struct host
 {
     const char *error = NULL;
     const struct pki_validity life = life_of(a, host, administrator.stem, &error);
-    return error != NULL || pki_is_valid(life, pki_now_s()) ? error : issue(a, host, administrator);
+    if (error != NULL || pki_is_valid(life, pki_now_s())) {
+        return error;
+    }
+    error = set_foreign_aside(a, host, &administrator);
+    return error != NULL ? error : issue(a, host, administrator);
 }
 
 const char *certificates_replace_administrator(struct arena *a, const struct host *host,
@@ -433,5 +555,6 @@ const char *certificates_replace_administrator(struct arena *a, const struct hos
     if (error != NULL) {
         return error;
     }
-    return ensure_kubeconfig(a, &(struct server_certificates){.host = host, .url = url}, true);
+    return ensure_kubeconfig(a, &(struct server_certificates){.host = host, .url = url}, true,
+                             true);
 }

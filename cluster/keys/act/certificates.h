@@ -4,6 +4,7 @@
  *               pki/issued-for         the names and CAs behind them; a change issues them again
  *               pki/kubelet-ca.*       signs the serving certificates of nodes that have joined
  *               pki/admin-revoked      the former keys of pki/admin; see revoke.c
+ *               pki/set-aside/         the operator's certificates and keys that had to be replaced
  *               admin.kubeconfig
  *
  *             Their users read the files again when they change, so a renewal needs no restart.
@@ -49,8 +50,8 @@ struct server_certificates {
 };
 
 /* Issue each certificate that is missing, damaged, due for renewal, not valid now, or made for
- * other names or by another CA. The call is cheap unless the names, the rotation's step or the
- * clock give a reason for that. */
+ * other names or by a former CA. One that the operator has supplied stays, or is set aside first.
+ * The call is cheap unless the names, the rotation's step or the clock give a reason for that. */
 MUST_CHECK const char *certificates_ensure(struct arena *a, struct server_certificates *c);
 /* Start a task that calls certificates_ensure regularly, until the task pool stops. */
 void certificates_keep_valid(struct server_certificates *c);
