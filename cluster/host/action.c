@@ -23,6 +23,7 @@ static const char *const names[] = {
     [HOST_STOP_SERVICE] = "stop-service",
     [HOST_DISABLE_SERVICE] = "disable-service",
     [HOST_LEAVE] = "leave",
+    [HOST_DROP_BACKUPS] = "drop-backups",
     [HOST_CLEAN_NODE] = "clean-node",
     [HOST_START_NODE] = "start-node",
     [HOST_STOP_NODE] = "stop-node",

@@ -53,6 +53,7 @@ enum host_action_kind {
     HOST_STOP_SERVICE,    /* stop the supervisor and its children */
     HOST_DISABLE_SERVICE, /* the same, and do not start them at boot */
     HOST_LEAVE,           /* ask the cluster to remove this host, and wait until it has */
+    HOST_DROP_BACKUPS,    /* remove the backups, if a quorum confirms that this host is removed */
     HOST_CLEAN_NODE,      /* remove the pods and their network */
     HOST_DROP_RUNTIME,    /* remove Pintle's own containerd, its data, and the choice of runtime */
 

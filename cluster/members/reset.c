@@ -33,9 +33,9 @@ static bool may_be_only_copy(const struct host_state *state)
            (!host_has_joined(state) || host_is_server(state)) && !has_others;
 }
 
-/* The store is the first data to be deleted, so a reset that is cut short leaves nothing that could
- * serve. host.json is deleted after the pods, so its absence tells a repeated reset that the node
- * is clean. */
+/* The store is deleted before the keys and settings, so a reset that is cut short leaves nothing
+ * that could serve. host.json is deleted after the pods, so its absence tells a repeated reset that
+ * the node is clean. */
 struct host_plan reset_plan(const struct host_state *state, bool force)
 {
     struct host_plan plan = {0};
@@ -58,6 +58,10 @@ struct host_plan reset_plan(const struct host_state *state, bool force)
         HOST_PLAN(&plan, HOST_LEAVE, .may_fail = force);
     }
     HOST_PLAN(&plan, HOST_DISABLE_SERVICE);
+    /* This comes before the note, so a reset that is cut short here asks the cluster again. */
+    if (!resumes && (has_to_leave(state) || host_phase_of(state) == PHASE_REMOVED)) {
+        HOST_PLAN(&plan, HOST_DROP_BACKUPS, .may_fail = force);
+    }
     /* The note may fail, because a full disk has no room for it until the reset has freed some. */
     HOST_PLAN(&plan, HOST_MARK, .task = TASK_RESET, .may_fail = true);
     if (host_may_have_pods(state)) {

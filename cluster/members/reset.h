@@ -2,6 +2,8 @@
  *
  * What        The cluster is asked to remove the host before anything else happens, so a refusal
  *             changes nothing. A reset that was cut short continues without asking again.
+ *             Backups have the cluster's keys, but may be its last copy. So they are deleted only
+ *             if a quorum confirms the removal.
  * Callers     the command.
  * Thread      the arena's owner.
  */

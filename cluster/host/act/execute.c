@@ -101,11 +101,15 @@ static const char *stop_service(struct arena *a, const struct host *host, bool d
     return error != NULL ? error : datadir_lock(a, host, lock);
 }
 
-static const char *leave(struct arena *a, const struct host *host)
+static const char *leave(struct arena *a, const struct host *host, bool *has_left)
 {
     struct host_identity identity;
     const char *error = host_identity_load(a, host, &identity);
-    return error != NULL ? error : host_remove(a, host, identity.name, true);
+    if (error == NULL) {
+        error = host_remove(a, host, identity.name, true);
+    }
+    *has_left = error == NULL;
+    return error;
 }
 
 const char *host_act(struct arena *a, const struct host *host, const struct host_action *action,
@@ -153,7 +157,9 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_DISABLE_SERVICE:
         return stop_service(a, host, action->kind == HOST_DISABLE_SERVICE, &payload->lock);
     case HOST_LEAVE:
-        return leave(a, host);
+        return leave(a, host, &payload->has_left);
+    case HOST_DROP_BACKUPS:
+        return host_drop_backups(a, host, payload->has_left, &payload->has_dropped_backups);
     case HOST_CLEAN_NODE:
         return child_clean_node(a, host, CHILD_CLEANUP_MS);
     case HOST_DROP_RUNTIME:

@@ -28,6 +28,8 @@ struct host_payload {
     const char *aside; /* where the former store was set aside; NULL: there was none */
     int lock;          /* the descriptor that locks the directory, once the service is stopped */
     int64_t revision;  /* the store's revision after HOST_REFOUND_STORE */
+    bool has_left;     /* HOST_LEAVE has succeeded */
+    bool has_dropped_backups;
 };
 
 MUST_CHECK const char *host_act(struct arena *a, const struct host *host,

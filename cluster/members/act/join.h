@@ -48,5 +48,10 @@ MUST_CHECK const char *copy_join_anew(struct arena *a, const struct host *host,
  * With `is_self`, the name is removed only if it still belongs to this host. */
 MUST_CHECK const char *host_remove(struct arena *a, const struct host *host, const char *name,
                                    bool is_self);
+/* Delete this host's backups of its cluster, which have the cluster's keys (drop_backups.c). They
+ * stay unless a quorum has just confirmed that the host `has_left`, or the host was removed earlier
+ * and the cluster still has a quorum. *has_dropped is set if there were some, and all are gone. */
+MUST_CHECK const char *host_drop_backups(struct arena *a, const struct host *host, bool has_left,
+                                         bool *has_dropped);
 
 #endif

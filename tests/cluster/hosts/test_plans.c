@@ -78,6 +78,8 @@ static void expect(struct arena *a, const char *claim, struct host_plan plan, co
 }
 
 /* "!" and a part of the refusal, or the actions. */
+#define WIPE "mark clean-node drop-store drop-identity drop-runtime drop-files mark"
+
 static const struct {
     enum host_phase phase;
     const char *up, *reset;
@@ -88,17 +90,13 @@ static const struct {
      "disable-service mark drop-store drop-identity drop-runtime drop-files mark"},
     {PHASE_FOUNDING, "",
      "disable-service mark drop-store drop-identity drop-runtime drop-files mark"},
-    {PHASE_SERVER, "",
-     "leave disable-service mark clean-node drop-store drop-identity drop-runtime drop-files mark"},
+    {PHASE_SERVER, "", "leave disable-service drop-backups " WIPE},
     {PHASE_STORE_LOST, "", "!only copy"},
-    {PHASE_WORKER, "",
-     "leave disable-service mark clean-node drop-store drop-identity drop-runtime drop-files mark"},
-    {PHASE_CLONE, "",
-     "disable-service mark clean-node drop-store drop-identity drop-runtime drop-files mark"},
-    {PHASE_RESTORING, "!restore was cut short",
-     "leave disable-service mark clean-node drop-store drop-identity drop-runtime drop-files mark"},
-    {PHASE_RESETTING, "!reset was cut short",
-     "disable-service mark clean-node drop-store drop-identity drop-runtime drop-files mark"},
+    {PHASE_WORKER, "", "leave disable-service drop-backups " WIPE},
+    {PHASE_REMOVED, "", "disable-service drop-backups " WIPE},
+    {PHASE_CLONE, "", "disable-service " WIPE},
+    {PHASE_RESTORING, "!restore was cut short", "leave disable-service drop-backups " WIPE},
+    {PHASE_RESETTING, "!reset was cut short", "disable-service " WIPE},
 };
 
 static void up_and_reset_go_by_the_phase(void **state)

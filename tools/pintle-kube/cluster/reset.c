@@ -22,7 +22,8 @@ static void reset_host(struct program *p, const struct host_state *state)
     const char *unread = NULL; /* the step that removes the runtime reports it */
     bool drops_images = runtime_is_claimed(a, &p->host, &unread);
     size_t failed = 0;
-    const char *error = host_execute(a, &p->host, &plan, &(struct host_payload){0}, &failed);
+    struct host_payload done = {0};
+    const char *error = host_execute(a, &p->host, &plan, &done, &failed);
     if (error != NULL && plan.actions[failed].kind == HOST_LEAVE) {
         options_fail("nothing was reset: %s. Add --force to go on.", error);
     }
@@ -38,12 +39,15 @@ static void reset_host(struct program *p, const struct host_state *state)
         return;
     }
     printf(
-        "%s. Backups%s were kept.\n",
+        "%s. %s%s were kept.\n",
         reset_knows_standing(state)
             ? "This host is out of its cluster"
             : "This host is reset, but its cluster was not told. If a server still lists it, run "
               "`pintle-kube remove` there",
-        drops_images ? " and local volumes" : ", local volumes and images");
+        done.has_dropped_backups ? "Its backups were deleted, since they held the keys. Local"
+        : drops_images           ? "Backups and local"
+                                 : "Backups, local",
+        drops_images ? " volumes" : " volumes and images");
 }
 
 /* The programs serve the default data directory, so another one must not decide their removal. */
