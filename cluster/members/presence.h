@@ -25,7 +25,7 @@
  * holder to get past servers that do not answer. */
 #define PRESENCE_WAIT_MS 12000u
 #define PRESENCE_COPY_FIX                                                                          \
-    "To make it a further host, run `pintle-kube up --join TOKEN --name NAME`. If it is the "      \
+    "To make it a further host, run what `pintle-kube invite` prints, with --name. If it is the "  \
     "original on a new machine, run `pintle-kube up --same-host`"
 
 enum standing {

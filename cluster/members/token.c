@@ -30,9 +30,16 @@ static const char *without_space(struct arena *a, const char *text)
     return kept;
 }
 
+/* The token without the rest of the command that `invite` has printed around it. */
+static const char *without_command(struct arena *a, const char *text)
+{
+    text = str_or(strstr(text, "pintle-server-"), str_or(strstr(text, "pintle-worker-"), ""));
+    return str_of_slice(a, slice_of(text, strcspn(text, "|")));
+}
+
 const char *join_token_parse(struct arena *a, const char *text, struct join_token *out)
 {
-    text = strlen(text) <= JOIN_TOKEN_BYTES_MAX ? without_space(a, text) : "";
+    text = strlen(text) <= JOIN_TOKEN_BYTES_MAX ? without_command(a, without_space(a, text)) : "";
     *out = (struct join_token){.role = str_starts(text, "pintle-server-") ? "server" : "worker"};
     const char *prefix = str_printf(a, "pintle-%s-", out->role);
     if (!str_starts(text, prefix)) {

@@ -25,8 +25,8 @@ struct join_token {
 };
 
 const char *join_token_text(struct arena *a, const struct join_token *token);
-/* White space is ignored, because mail and terminals wrap long lines. Returns NULL, or the
- * error. */
+/* `text` is a token, or the whole command that `invite` prints. White space is ignored, because
+ * mail and terminals wrap long lines. Returns NULL, or the error. */
 MUST_CHECK const char *join_token_parse(struct arena *a, const char *text, struct join_token *out);
 
 #endif

@@ -15,7 +15,7 @@ enum flag_scope flag_scope_of(const char *name)
         return SCOPE_CLUSTER;
     }
     if (str_in(name,
-               STRINGS("join", "peer", "data-dir", "foreground", "dry-run", "downgrade",
+               STRINGS("join", "stdin", "peer", "data-dir", "foreground", "dry-run", "downgrade",
                        "same-host", "check", "check-settings", "share-settings", "config",
                        "end-with", "initial-cluster", "initial-cluster-state", "manifests"))) {
         return SCOPE_ONCE;

@@ -21,7 +21,7 @@ static const struct {
     {"join,agent,worker,token,--token,--token-file,--agent-token*,--server,--discovery-*,"
      "--control-plane,--certificate-key",
      "On a server, run `pintle-kube invite` for a worker, or `pintle-kube invite --server`.\n"
-     "It prints the command for the new host: `pintle-kube up --join TOKEN`."},
+     "It prints the command for the new host."},
     {"--token-ttl", "`pintle-kube invite --ttl 2h` makes a join token with that lifetime."},
     {"etcd member-list", "`pintle-kube status` lists the servers."},
     {"etcd leave",

@@ -138,6 +138,19 @@ static char **respelled(struct arena *a, char *const *words, bool single_dash)
     return copy;
 }
 
+/* The process list would show the token of --join for as long as `up` runs. */
+static void hide_token(char **words)
+{
+    for (size_t i = 0; words[i] != NULL; i++) {
+        char *token = str_starts(words[i], "--join=") ? words[i] + strlen("--join=")
+                      : str_eq(words[i], "--join")    ? words[i + 1]
+                                                      : NULL;
+        if (token != NULL) {
+            memset(token, '*', strlen(token));
+        }
+    }
+}
+
 int program_run(const char *name, const struct kube_command *command, char **words)
 {
     struct launch launch = {.command = command};
@@ -152,6 +165,9 @@ int program_run(const char *name, const struct kube_command *command, char **wor
                                        command->options,
                                        command->brief};
     p->flags = options_parse(p->arena, &usage, respelled(p->arena, words, command->single_dash));
+    if (str_eq(command->name, "up")) {
+        hide_token(words); /* the flags point into the copy */
+    }
     for (const struct option_group *const *group = command->options; *group != NULL; group++) {
         if (*group == &datadir_options) {
             datadir_require_access(p->flags);

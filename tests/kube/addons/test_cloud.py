@@ -18,7 +18,7 @@ class Cloud(addon.TestCase):
     def two_subnets(self):
         a, b = self.host("a", pods=True), self.host("b", pods=True, bridge="far")
         self.follow_recipe(a, RECIPE, replace={" up ": f" up {a.flags} "})
-        self.follow_recipe(b, RECIPE, 1, {"--join TOKEN": f"{a.invite()} {b.flags}"})
+        self.follow_recipe(b, RECIPE, 1, {"--join TOKEN": a.invite(), " up ": f" up {b.flags} "})
         return a, b
 
     def start_manager(self, server, cloud):

@@ -28,7 +28,8 @@ done"""
 
 def as_printed(machine, line, status=0):
     """Runs a command that the manual has to have."""
-    assert f"sudo {re.sub('pintle-(server|worker)-.*', 'TOKEN', line)}" in MANUAL, line
+    typed = re.sub(r"pintle-(server|worker)-\S*", "TOKEN", line)
+    assert (typed.replace("| ", "| sudo ") if "| " in typed else f"sudo {typed}") in MANUAL, line
     return machine.sh(line, status)
 
 

@@ -45,7 +45,7 @@ def isolate(*options):
         print("skipped: this system allows no network namespaces")
         sys.exit(SKIPPED)
     plain = {name: value for name, value in os.environ.items()
-             if not name.lower().endswith("_proxy")}
+             if not name.lower().endswith("_proxy") and name != "SUDO_UID"}
     os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], plain | {"PINTLE_ISOLATED": "1"})
 
 

@@ -74,7 +74,7 @@ class Host:
         return done.stdout if status == 0 else done.stdout + done.stderr
 
     def invite(self, *flags):
-        return self.run("invite", *flags).split()[-1]
+        return self.run("invite", *flags).split("--join")[1].split()[0]
 
     def status(self):
         done = subprocess.run(self.words("status", "-o", "json"), capture_output=True, check=False)

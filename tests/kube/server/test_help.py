@@ -8,7 +8,7 @@ from pathlib import Path
 
 from rigs.harness import PATIENCE_S, PINTLE, PINTLE_KUBE, ROOT, isolate
 
-JOIN = "`pintle-kube up --join TOKEN`"
+JOIN = "`pintle-kube invite --server`"
 GUESSES = {
     "init --pod-network-cidr=10.0.0.0/16": "`pintle-kube up` creates",
     "install controller": "`pintle-kube up` creates",

@@ -2,10 +2,12 @@
 #include "cluster/keys/act/invite.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "api/kube/object/json.h"
 #include "api/tls/pki.h"
+#include "base/private_output.h"
 #include "tools/cli/table.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
@@ -36,6 +38,15 @@ static int64_t life_s(const struct program *p, int64_t usual_s)
     return given_s != 0 ? given_s : usual_s;
 }
 
+/* Every user of a host can read a process's arguments, and sudo logs them. `echo` is built into the
+ * shell, so it has none. The token follows the word --join, because scripts look for it there. */
+static const char *join_command(struct arena *a, const char *token)
+{
+    bool uses_sudo = !str_in(str_or(getenv("SUDO_UID"), ""), STRINGS("", "0"));
+    return str_printf(a, "echo --join %s | %spintle-kube up --stdin\n", token,
+                      uses_sudo ? "sudo " : "");
+}
+
 static void run_invite(struct program *p)
 {
     const struct flag_set *f = p->flags;
@@ -49,6 +60,8 @@ static void run_invite(struct program *p)
     if (option_given(f, OPT_NAMESPACE) && option_text(f, OPT_NAMESPACE) == NULL) {
         options_fail("--namespace must not be empty");
     }
+    struct err_ctx ec = {{0}};
+    options_require(private_output_ensure(&ec), &ec);
     struct access_session *s = open_session(p);
     const char *text = NULL;
     if (user != NULL) {
@@ -59,7 +72,7 @@ static void run_invite(struct program *p)
     } else {
         options_check(invite_host(s, as_server ? "server" : "worker",
                                   life_s(p, as_server ? HOUR_S : PKI_DAY_S), &text));
-        text = str_printf(p->arena, "pintle-kube up --join %s\n", text);
+        text = join_command(p->arena, text);
     }
     close_session(s, stderr);
     printf("%s", text);

@@ -19,6 +19,7 @@
 #include "cluster/system/install.h"
 #include "cluster/system/registries.h"
 #include "cluster/system/runtime_service.h"
+#include "cluster/up/act/close_directory.h"
 #include "cluster/up/act/flags_file.h"
 #include "cluster/up/kept_flags.h"
 #include "node/kubelet/host/address.h"
@@ -86,15 +87,11 @@ static const char *const *merge_kept(const struct flag_set *set, const char *con
     return kept_flags_merge(a, kept_flags_drop(a, rest, STRINGS("backup-unencrypted")), words);
 }
 
-/* The command line counts before --config, and that before the kept flags. The process list would
- * show the token for as long as `up` runs, so only a copy is left of it. */
+/* The command line counts before --config, and that before the kept flags. */
 static void merge_flags(struct flag_set *set)
 {
     struct arena *a = set->arena;
     const char *const *words = options_words(a, set);
-    if (option_given(set, OPT_JOIN)) {
-        memset((char *)(uintptr_t)flag_text(set, OPT_JOIN), '*', strlen(flag_text(set, OPT_JOIN)));
-    }
     if (option_text(set, OPT_CONFIG) != NULL) {
         guess_check_file(set, option_text(set, OPT_CONFIG));
         words = kept_flags_merge(a, words_of_file(set, option_text(set, OPT_CONFIG)), words);
@@ -134,13 +131,31 @@ static void check_flags(struct program *p)
                       : NULL);
 }
 
+/* At a terminal the token is one pasted line. The path /dev/stdin is not used, because under sudo
+ * the process may lack the permission to open it. */
+static const char *read_input(struct arena *a)
+{
+    char *text = xarena_calloc(a, JOIN_TOKEN_BYTES_MAX + 1, 1);
+    if (isatty(STDIN_FILENO)) {
+        (void)fputs("Paste the token: ", stderr);
+        (void)!fgets(text, JOIN_TOKEN_BYTES_MAX, stdin);
+    } else {
+        (void)!fread(text, 1, JOIN_TOKEN_BYTES_MAX, stdin);
+    }
+    options_check(ferror(stdin) ? file_error(a, "read", "standard input") : NULL);
+    return text;
+}
+
 static const struct join_token *read_token(struct program *p)
 {
-    if (!option_given(p->flags, OPT_JOIN)) {
+    const char *text = flag_text(p->flags, OPT_JOIN);
+    if (option_on(p->flags, OPT_STDIN) || str_eq(text, "-")) {
+        text = read_input(p->arena);
+    } else if (!option_given(p->flags, OPT_JOIN)) {
         return NULL;
     }
     struct join_token *token = xarena_alloc(p->arena, sizeof(*token));
-    options_check(join_token_parse(p->arena, flag_text(p->flags, OPT_JOIN), token));
+    options_check(join_token_parse(p->arena, text, token));
     return token;
 }
 
@@ -457,6 +472,7 @@ static void run_up(struct program *p)
     }
     if (!is_dry) {
         options_require(dirs_make(vfs_real(), datadir_path(a, &p->host, ""), NULL, &ec), &ec);
+        options_check(up_close_directory(a, &p->host, option_on(p->flags, OPT_FOREGROUND)));
         options_check(by_service ? service_lock_changes(a, &p->host) : NULL);
     }
     if (!settle_copy(p, token, by_service)) {
@@ -512,8 +528,9 @@ static const struct option_group *const groups[] = {&up_options, SERVER_OPTIONS,
 const struct kube_command up_command = {
     .name = "up",
     .summary = "Create a cluster on this host, or join one. Flags are kept for later starts.",
-    .example = "  sudo pintle-kube up                  a new cluster, or this host's again\n"
-               "  sudo pintle-kube up --join TOKEN     as `pintle-kube invite` prints it\n",
+    .example =
+        "  sudo pintle-kube up                                a new cluster, or this host's again\n"
+        "  echo --join TOKEN | sudo pintle-kube up --stdin    as `pintle-kube invite` prints it\n",
     .options = groups,
     .run = run_up,
     .may_be_brief = true,

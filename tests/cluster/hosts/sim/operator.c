@@ -74,10 +74,11 @@ struct outcome operator_join(struct sim_host *h, struct sim_host *server, bool a
                              const char *more)
 {
     const struct outcome invited = operator_run(server, "invite%s", as_server ? " --server" : "");
-    return invited.succeeded
-               ? operator_run(h, "%s%s", str_trim(sim.arena, strstr(invited.output, "up --join")),
-                              more)
-               : invited;
+    if (!invited.succeeded) {
+        return invited;
+    }
+    const char *token = str_split(sim.arena, strstr(invited.output, "--join "), ' ')[1];
+    return operator_run(h, "up --join %s%s", token, more);
 }
 
 bool operator_back_up(struct sim_host *h)
