@@ -511,7 +511,6 @@ class Harmful(Case):
         wait_for(lambda: a.call("GET", f"{SECRETS}?timeout=1s")[0] == 504, "a full pipe")
         a.await_heartbeat(w.name)
         self.assertTrue(a.faults())
-        a.kube("revoke ann")
         w.power_off()
         a.kube("remove --force w")
         a.up("--unset=audit-policy-file,audit-log-path")
