@@ -117,6 +117,29 @@ static bool is_ours(const struct step *t, const struct server_probe *probe)
            history_compare(&probe->report->record, t->state->record) == 0;
 }
 
+static struct service_note *note_of(struct arena *a, const struct supervise_input *in)
+{
+    struct service_note *note = arena_dup(a, &in->state->served, sizeof(*note));
+    if (in->position != NULL) {
+        *note = service_note_for(a, note, in->state->record);
+        note->position = *in->position;
+    }
+    return note;
+}
+
+static struct history_choice choose_history(struct arena *a, const struct supervise_input *in)
+{
+    return history_choose(a, &(struct history_view){in->state->record, in->state->identity.name,
+                                                    in->probes, in->n_probes, note_of(a, in)});
+}
+
+bool supervise_needs_position(struct arena *a, const struct supervise_input *in)
+{
+    const struct history_choice choice = choose_history(a, in);
+    return !in->server.runs && is_set(in->state->store_member) && choice.moves &&
+           choice.best->report->record.history.n_taken > 0;
+}
+
 /* Updates the file `served` from the survey, if anything has changed. The write may fail, because a
  * full disk must not keep the server from starting. */
 static void note_service(struct step *t, bool rejoins)
@@ -124,7 +147,7 @@ static void note_service(struct step *t, bool rejoins)
     struct arena *a = t->arena;
     const struct service_note before = service_note_for(a, &t->state->served, t->state->record);
     struct service_note *note = xarena_alloc(a, sizeof(*note));
-    *note = before;
+    *note = service_note_for(a, note_of(a, t->in), t->state->record);
     note->is_former = t->s->member_is_removed;
     note->removed = false; /* each start asks the cluster about that again */
     note->rejoins = rejoins || (before.rejoins && !has_leader(t->in->own));
@@ -221,9 +244,9 @@ static void save_record(struct step *t, const struct server_probe *from)
 }
 
 /* Moves this server to the history of a server that was restored. Any further write to the old data
- * would be lost, so a running server is killed and not stopped gracefully. It may have accepted its
- * first write from a user just before, which can forbid the move (see history_choose). So the next
- * step reads the files, and decides again.
+ * would be lost, so a running server is killed and not stopped gracefully. It may have accepted a
+ * write just before, which can forbid the move (see history_choose). So the next step reads the
+ * files and the store, and decides again.
  *
  * The store is set aside before the new record is saved. In the other order, a crash would leave
  * the old store beside a record of the new history. */
@@ -285,9 +308,7 @@ static void use_survey(struct step *t)
 {
     const struct supervise_input *in = t->in;
     const struct host_state *state = t->state;
-    const struct history_view view = {state->record, state->identity.name, in->probes,
-                                      in->n_probes};
-    const struct history_choice choice = history_choose(t->arena, &view);
+    const struct history_choice choice = choose_history(t->arena, in);
     t->s->survey_ms = in->now_ms + SUPERVISE_SURVEY_MS;
     /* Wait until the restored server has entered itself into its record. This host is about to
      * replace its own copy with that record, and would otherwise not know where to find that server

@@ -65,7 +65,8 @@ struct supervise_input {
     bool surveyed;
     const struct server_probe *probes; /* of the other servers in this host's copy of the record */
     size_t n_probes;
-    const struct server_probe *own; /* of this host's server, made after those; or NULL */
+    const struct server_probe *own;        /* of this host's server, made after those; or NULL */
+    const struct store_position *position; /* of the store, if supervise_needs_position; or NULL */
 };
 
 struct supervise_needs {
@@ -76,6 +77,9 @@ struct supervise_needs {
  * both. The addresses and probes in `in` need not be set yet. */
 struct supervise_needs supervise_needs(const struct supervision *s,
                                        const struct supervise_input *in);
+/* Whether the stopped server would follow a recovery after this survey, so that the caller has to
+ * read how far its store has come. */
+bool supervise_needs_position(struct arena *a, const struct supervise_input *in);
 struct host_plan supervise_step(struct arena *a, struct supervision *s,
                                 const struct supervise_input *in);
 

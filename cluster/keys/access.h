@@ -14,6 +14,7 @@
 
 #include "cluster/record/shape.h"
 
+#define ACCESS_KEY "/pintle/access"       /* its key in the store */
 #define ACCESS_GROUP "pintle:credential:" /* followed by a credential's id */
 #define ACCESS_ADMINISTRATOR "kubernetes-admin"
 /* The most entries in each list. When the credentials reach it, expired ones are dropped. If that

@@ -14,7 +14,9 @@
 
 #include "cluster/record/shape.h"
 
-#define HOLDER_TEXT_BYTES_MAX 128u /* the longest string that a host can store in its holder */
+#define HOLDER_PREFIX "/pintle/hosts/" /* followed by a name, it is the first key */
+#define HOLDER_DETAILS "+details"      /* appended to that, it gives the second */
+#define HOLDER_TEXT_BYTES_MAX 128u     /* the longest string that a host can store in its holder */
 
 /* What tells a host from a copy of its disk, which runs on another machine and at another
  * address. */

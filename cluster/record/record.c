@@ -23,6 +23,15 @@ static const struct shape_member server_shape[] = {
     {0},
 };
 
+const struct shape_member store_position_shape[] = {
+    {SHAPE(struct store_position, history, "history", SHAPE_TEXT)},
+    {SHAPE(struct store_position, term, "term", SHAPE_INT)},
+    {SHAPE(struct store_position, revision, "revision", SHAPE_INT)},
+    {SHAPE(struct store_position, written, "written", SHAPE_INT)},
+    {SHAPE(struct store_position, digest, "digest", SHAPE_TEXT)},
+    {0},
+};
+
 static const struct shape_member history_shape[] = {
     {SHAPE(struct cluster_history, epoch, "epoch", SHAPE_INT)},
     {SHAPE(struct cluster_history, id, "id", SHAPE_TEXT)},
@@ -35,6 +44,8 @@ static const struct shape_member history_shape[] = {
     {SHAPE(struct cluster_history, digest, "digest", SHAPE_TEXT)},
     {SHAPE(struct cluster_history, unwritten, "unwritten", SHAPE_BOOL)},
     {SHAPE(struct cluster_history, copy_of, "copyOf", SHAPE_TEXT)},
+    {SHAPE(struct cluster_history, access_epoch, "accessEpoch", SHAPE_INT)},
+    {SHAPE_LIST_OF(struct cluster_history, taken, "taken", store_position_shape)},
     {0},
 };
 

@@ -39,6 +39,18 @@ struct server_entry {
     bool leaving;
 };
 
+#define RECORD_TAKEN_MAX 8u /* beyond this many recoveries in a row, the oldest is forgotten */
+
+/* How far a stopped store has come, with its whole log applied. */
+struct store_position {
+    const struct val *source;
+    const char *history;
+    int64_t term;       /* of the last entry of its log */
+    int64_t revision;   /* of its last key */
+    int64_t written;    /* no later revision has a write that history_counts_write counts */
+    const char *digest; /* of the last such write */
+};
+
 /* Describes the last restore (see cluster/restore/history.h). A stored record may have a later
  * epoch than this struct, which is therefore valid only while its `epoch` equals the record's. */
 struct cluster_history {
@@ -54,6 +66,11 @@ struct cluster_history {
     const char *digest;           /* of the data in the restored file; "": there was no file */
     bool unwritten;               /* no user has written since that file was restored */
     const char *copy_of;          /* the id of the cluster that `restore --copy` has copied */
+    /* The epoch of the last restore with --backup-access. Earlier histories revoke nothing. */
+    int64_t access_epoch;
+    /* What this recovery, and those just before it, have taken of earlier histories. */
+    struct store_position taken[RECORD_TAKEN_MAX];
+    size_t n_taken;
 };
 
 /* Names the current set of files that the servers share (cluster/settings/fileset.h). Version 0
@@ -121,7 +138,7 @@ struct cluster_record {
     size_t n_servers;
 };
 
-extern const struct shape_member record_shape[], rotation_progress_shape[];
+extern const struct shape_member record_shape[], rotation_progress_shape[], store_position_shape[];
 
 /* Returns NULL unless the input is a valid record. The result borrows `tree`. */
 struct cluster_record *record_decode(struct arena *a, const struct val *tree);

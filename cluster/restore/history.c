@@ -2,8 +2,10 @@
 #include "cluster/restore/history.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "base/string_list.h"
+#include "cluster/keys/rotation.h"
 #include "cluster/status/report.h"
 
 const struct shape_member service_note_shape[] = {
@@ -12,6 +14,7 @@ const struct shape_member service_note_shape[] = {
     {SHAPE(struct service_note, is_former, "former", SHAPE_BOOL)},
     {SHAPE(struct service_note, removed, "removed", SHAPE_BOOL)},
     {SHAPE(struct service_note, rejoins, "rejoins", SHAPE_BOOL)},
+    {SHAPE_OF(struct service_note, position, "position", store_position_shape)},
     {0},
 };
 
@@ -65,6 +68,36 @@ static void inherit(struct arena *a, struct cluster_history *next,
     next->ancestors = string_list_union(a, next->ancestors, STRINGS(history_name(a, parent)));
     next->overruled = string_list_union(a, next->overruled, parent->history.overruled);
     next->epoch = next->epoch > parent->epoch ? next->epoch : parent->epoch + 1;
+    next->access_epoch = MAX(next->access_epoch, parent->history.access_epoch);
+}
+
+static void add_taken(struct cluster_history *history, struct store_position position)
+{
+    if (history->n_taken == ARRAY_LEN(history->taken)) {
+        memmove(history->taken, history->taken + 1, --history->n_taken * sizeof(position));
+    }
+    history->taken[history->n_taken++] = position;
+}
+
+void history_take(struct cluster_record *record, struct store_position position)
+{
+    add_taken(&record->history, position);
+}
+
+bool history_counts_write(struct slice key)
+{
+    STRINGS_EACH (part,
+                  STRINGS("/leases/", "/masterleases/", "/peerserverleases/", "/events/",
+                          "/minions/", "/csinodes/", "/endpointslices/", "/services/endpoints/",
+                          "/configmaps/kube-system/" RECORD_CONFIG_MAP)) {
+        /* The resource comes first after the API's prefix. Elsewhere the word is a namespace. */
+        const uint8_t *rest = key.len > 0 ? memchr(key.data + 1, '/', key.len - 1) : NULL;
+        if (rest != NULL &&
+            str_skip(&(struct slice){rest, key.len - (size_t)(rest - key.data)}, *part)) {
+            return false;
+        }
+    }
+    return !slice_eq(key, slice_str("compact_rev_key")) && !str_skip(&key, "/pintle/");
 }
 
 void history_begin(struct arena *a, struct cluster_record *record,
@@ -80,9 +113,18 @@ void history_begin(struct arena *a, struct cluster_record *record,
                                    .unwritten = start->digest != NULL,
                                    .copy_of = ""};
     inherit(a, &next, record);
+    bool recovers = start->digest == NULL;
+    for (size_t i = 0; recovers && i < record->history.n_taken; i++) {
+        add_taken(&next, record->history.taken[i]);
+    }
     for (size_t i = 0; start->replaced != NULL && start->replaced[i] != NULL; i++) {
+        const char *name = history_name(a, start->replaced[i]);
+        if (recovers && !str_in(name, next.ancestors)) { /* it takes nothing of that history */
+            add_taken(&next, (struct store_position){.history = name});
+        }
         inherit(a, &next, start->replaced[i]);
     }
+    next.access_epoch = start->backup_access ? next.epoch : next.access_epoch;
     next.ancestors = newest_of(next.ancestors);
     next.overruled = start->forced ? next.ancestors : newest_of(next.overruled);
     record->history = next;
@@ -120,14 +162,55 @@ static const struct server_report *report_of(const struct history_view *view, si
     return report != NULL && str_eq(report->record.id, view->own->id) ? report : NULL;
 }
 
-/* Whether this host may give up its history for the one in `later`. Any host may if a restore with
- * --force has overruled its history. Otherwise a worker, which has no data to lose, may when no
- * server of its own history has a leader. A server may if --gone has named it, or if both histories
- * were restored from the same data and its own has taken no user's write. */
+/* Whether a store at `taken` has each write of one at `own`. A log that ends in a later term has
+ * all that an earlier one has committed. If `own` has the later term, the end of `taken` may never
+ * have been committed, so equal revisions prove nothing, and the last writes have to be the same. */
+static bool has_writes_of(const struct store_position *taken, const struct store_position *own)
+{
+    return own->written == 0 || own->term < taken->term ||
+           (own->written <= taken->revision &&
+            (own->term == taken->term || str_eq(own->digest, str_or(taken->digest, ""))));
+}
+
+/* A restore of a file gives up the writes from before it ran, and a recovery gives up none. The key
+ * for Secrets always goes back with a backup, so its rotation does not count. */
+const char *history_lacks(struct arena *a, const struct cluster_record *own,
+                          const struct service_note *note, const struct cluster_record *later)
+{
+    const struct rotation_progress *rotation = &own->rotation;
+    bool is_only_encryption =
+        string_list_count(rotation->parts) == 1 &&
+        str_eq(rotation->parts[0], rotation_part_names[ROTATE_ENCRYPTION_KEY]);
+    if (rotation->serial - (!rotation->finished || is_only_encryption) > later->rotation.serial &&
+        own->epoch >= later->history.access_epoch) {
+        return "keys";
+    }
+    const struct service_note known = service_note_for(a, note, own);
+    bool lacks = is_set(later->history.digest) && known.written_s > later->history.time_s &&
+                 str_in(known.history, later->history.ancestors);
+    for (size_t i = 0; i < later->history.n_taken; i++) {
+        if (str_eq(later->history.taken[i].history, known.history)) {
+            lacks = !has_writes_of(&later->history.taken[i], &known.position);
+            if (!lacks) {
+                break;
+            }
+        }
+    }
+    return lacks && !str_in(known.history, later->history.overruled) ? "writes" : NULL;
+}
+
+/* Whether this host may give up its history for the one in `later`. No server may if that lacks
+ * something of its own. Any host may if a restore with --force has overruled its history. Otherwise
+ * a worker, which has no data to lose, may when no server of its own history has a leader. A server
+ * may if --gone has named it, or if both histories were restored from the same data and its own has
+ * taken no user's write. */
 static bool may_follow(struct arena *a, const struct history_view *view,
                        const struct cluster_record *later)
 {
     const char *own = history_name(a, view->own);
+    if (view->server != NULL && history_lacks(a, view->own, view->note, later) != NULL) {
+        return false;
+    }
     if (str_in(own, later->history.overruled)) {
         return true;
     }

@@ -29,6 +29,8 @@ struct service_note {
     /* The minute of the last write by a user, which only `status` reads; 0: unknown. */
     int64_t written_s;
     bool rejoins; /* it needs a new member, and that one has not had a leader yet */
+    /* Where its store stood when it was last compared with a recovery; zeroed: it never was. */
+    struct store_position position;
 };
 
 extern const struct shape_member service_note_shape[];
@@ -54,12 +56,19 @@ struct history_start {
     const struct cluster_record *const *replaced;
     const char *const *gone;
     const char *digest; /* of the restored data; NULL without a file */
+    bool backup_access;
 };
 
 /* Give `record` a new history, which descends from its present one and from those in
  * start->replaced. */
 void history_begin(struct arena *a, struct cluster_record *record,
                    const struct history_start *start);
+/* Note in the record of a recovery that it began from a store at this position. */
+void history_take(struct cluster_record *record, struct store_position position);
+/* Whether a change of this key of the store may be a user's write. Those of Nodes, Leases, Events,
+ * endpoints and the cluster's own keys are none, because a cluster makes them whenever a host is
+ * lost. */
+bool history_counts_write(struct slice key);
 /* A restore writes its new history only into the host's copy of the record. At the server's next
  * start, this carries it over into the record from the store. `copy` may be NULL. */
 void history_carry(struct cluster_record *stored, const struct cluster_record *copy);
@@ -74,6 +83,7 @@ struct history_view {
     const char *server;                /* this host's name; NULL on a worker */
     const struct server_probe *probes; /* of the other servers in `own` */
     size_t n_probes;
+    const struct service_note *note; /* of this server; NULL on a worker */
 };
 
 struct history_choice {
@@ -88,6 +98,11 @@ struct history_choice {
  * node of a worker. The node of a server does not choose, but follows its host's copy of the
  * record. */
 struct history_choice history_choose(struct arena *a, const struct history_view *view);
+
+/* What the server with this record and note has, and the restore in `later` lacks without the
+ * operator having given it up: "writes" or "keys". NULL if there is nothing. */
+const char *history_lacks(struct arena *a, const struct cluster_record *own,
+                          const struct service_note *note, const struct cluster_record *later);
 
 /* Returns `note` if it is about the record's history, and otherwise an empty note for that
  * history. */

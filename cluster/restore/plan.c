@@ -215,7 +215,8 @@ static struct cluster_record *next_record(struct arena *a, const struct host_sta
     const char *id = str_printf(a, "%.*s", HISTORY_ID_DIGITS, request->random);
     history_begin(a, record,
                   &(struct history_start){id, name, request->now_s, request->force, replaced,
-                                          request->gone, request->content.digest});
+                                          request->gone, request->content.digest,
+                                          request->backup_access});
     record->history.copy_of = copy_of;
     if (request->copy) {
         make_copy(a, record, request);

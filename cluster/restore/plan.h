@@ -10,14 +10,17 @@
 #define CLUSTER_RESTORE_PLAN_H
 
 #include "cluster/host/action.h"
+#include "cluster/keys/revocations.h"
 #include "cluster/status/report.h"
 
 /* What the store in a file holds. */
 struct restore_content {
-    const char *digest;  /* of its keys and values; NULL: no file has been read */
-    const char *cluster; /* the id in its record; NULL if it has no record */
-    bool has_objects;    /* it has Kubernetes objects */
-    bool compresses;     /* its record has RECORD_COMPRESSION */
+    const char *digest;              /* of its keys and values; NULL: no file has been read */
+    const char *cluster;             /* the id in its record; NULL if it has no record */
+    bool has_objects;                /* it has Kubernetes objects */
+    bool compresses;                 /* its record has RECORD_COMPRESSION */
+    struct revocations *revocations; /* NULL without a record, or if they are damaged */
+    struct store_position position;
 };
 
 struct restore_request {
@@ -30,6 +33,7 @@ struct restore_request {
     struct restore_content content;
 
     bool force, copy;
+    bool backup_access;      /* give back what was revoked since the backup */
     const char *const *gone; /* the servers whose data the operator gives up */
     const char *name;        /* the name to take, on a host that has not joined */
     const char *random;      /* 32 hex digits */

@@ -10,6 +10,7 @@
 #define CLUSTER_SERVER_INTERNAL_H
 
 #include "cluster/host/act/call.h"
+#include "cluster/keys/access.h"
 #include "cluster/members/admit.h"
 #include "cluster/server/server.h"
 
@@ -30,9 +31,7 @@ struct server_pass {
 /* --- stored.c. Its keys lie outside /registry, so no webhook or API user can reach them. --- */
 
 #define STORED_PREFIX "/pintle/"
-#define STORED_HOSTS STORED_PREFIX "hosts/" /* followed by a host's name */
 #define STORED_ANY_REVISION INT64_C(-1)
-#define STORED_LIST_MAX 1000 /* stored_list returns only this many keys */
 
 struct stored_value {
     const char *key;
@@ -51,6 +50,8 @@ MUST_CHECK const char *stored_get(struct server_pass *s, const char *key, bool m
                                   struct stored_value *out);
 MUST_CHECK const char *stored_list(struct server_pass *s, const char *prefix, bool may_lag,
                                    struct stored_list *out);
+/* The whole key of an API object, from the part after the API's prefix and its slash. */
+const char *stored_api_key(const struct server_pass *s, const char *rest);
 /* Both fail unless the key was last written at that revision. A put leaves the new revision in
  * *revision. */
 MUST_CHECK const char *stored_put(struct server_pass *s, const char *key, const char *text,
@@ -118,6 +119,17 @@ uint64_t server_run_kubelet_rights(void *arg, struct task *task, struct arena *a
 
 /* --- cluster/keys/act --- */
 
+/* Change the list of credentials. *answer is the new list. If the change is refused, the result is
+ * NULL and *refusal says why. */
+MUST_CHECK const char *server_change_access(struct server_pass *s,
+                                            const struct access_change *change, struct val **answer,
+                                            const char **refusal);
+/* Set server->owed before the API serves. `record` is the one that the server starts with. *unread
+ * is set if this host's file of revocations cannot be read. */
+MUST_CHECK const char *server_read_revocations(struct server_pass *s,
+                                               const struct cluster_record *record,
+                                               const char **unread);
+uint64_t server_run_revocations(void *server, struct task *task, struct arena *a);
 /* Drop the entries of all kubeconfigs except those of the CA with this fingerprint. */
 MUST_CHECK const char *server_drop_dead_credentials(struct server_pass *s, const char *authority);
 struct rotation_report server_rotation_report(const struct host_server *server);
@@ -137,6 +149,8 @@ struct route_call {
 
 /* Returns NULL, or the status with which a person's certificate is refused. It sends no reply. */
 struct kube_status *route_check_person(struct server_pass *s, struct kube_request *r);
+/* The same for any caller that is in server->owed. */
+struct kube_status *route_check_owed(struct host_server *server, struct kube_request *r);
 /* Call it before any request is handled; see cluster/restore/act/writes.c. Returns NULL, or the
  * status with which the request has to fail. */
 struct kube_status *route_note_write(struct host_server *server, struct kube_request *r);

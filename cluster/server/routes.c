@@ -193,11 +193,12 @@ static struct kube_status *verify(void *arg, struct kube_request *r)
 {
     struct server_pass s = pass_of(arg, r);
     const char *node = kube_user_node(&r->user);
-    if (node == NULL) {
-        return route_check_person(&s, r);
+    struct kube_status *failure = route_check_owed(arg, r);
+    if (failure != NULL || node == NULL) {
+        return failure != NULL ? failure : route_check_person(&s, r);
     }
     if (r->deps != NULL) {
-        const char *key = str_printf(r->arena, STORED_HOSTS "%s", node);
+        const char *key = str_printf(r->arena, HOLDER_PREFIX "%s", node);
         kube_deps_note(r->deps, SOURCE_KEYS, kube_dep_id_of_key(slice_str(key)));
     }
     return check_holder(&s, &r->user);

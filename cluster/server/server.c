@@ -79,14 +79,11 @@ static const char *const host_keys[] = {"minions/", "leases/kube-node-lease/", "
 
 static const char *delete_all(struct server_pass *s, const char *prefix)
 {
-    struct stored_list list = {0};
-    const char *error = NULL;
-    do {
-        error = stored_list(s, prefix, false, &list);
-        for (size_t i = 0; error == NULL && i < list.n; i++) {
-            error = stored_delete(s, list.items[i].key, list.items[i].revision);
-        }
-    } while (error == NULL && list.n > 0);
+    struct stored_list list;
+    const char *error = stored_list(s, prefix, false, &list);
+    for (size_t i = 0; error == NULL && i < list.n; i++) {
+        error = stored_delete(s, list.items[i].key, list.items[i].revision);
+    }
     return error;
 }
 
@@ -99,16 +96,12 @@ static const char *finish_copy(struct server_pass *s, const struct cluster_recor
         !str_eq(s->record->id, copy->history.copy_of)) {
         return NULL;
     }
-    const char *prefix = s->server->host->config.api_prefix;
-    const char *error = delete_all(s, STORED_HOSTS);
+    const char *error = delete_all(s, HOLDER_PREFIX);
     if (error != NULL) {
         return error;
     }
     STRINGS_EACH (keys, host_keys) {
-        const char *whole =
-            str_printf(s->arena, "%s%s%s%s", prefix[0] == '/' ? "" : "/", prefix,
-                       prefix[0] == '\0' || str_ends(prefix, "/") ? "" : "/", *keys);
-        error = delete_all(s, whole);
+        error = delete_all(s, stored_api_key(s, *keys));
         if (error != NULL) {
             return error;
         }
@@ -135,6 +128,14 @@ const char *host_server_open(struct host_server *server)
         if (error == NULL && refusal == NULL && s.record == NULL &&
             s.store_revision > EMPTY_REVISION) {
             error = server->check_takeover(server, &refusal);
+        }
+        if (error == NULL && refusal == NULL) {
+            /* Only just after a restore is the file needed so much that a server stops for it. */
+            const char *unread = NULL;
+            error = server_read_revocations(&s, record, &unread);
+            refusal = unread != NULL && copy != NULL && copy->restored
+                          ? str_copy(host->arena, unread)
+                          : NULL;
         }
         error = error == NULL && refusal == NULL ? store_record(&s, record, &writes) : error;
         if (error != NULL) {
@@ -164,6 +165,7 @@ void host_server_start(struct host_server *server, struct http_handler api, cons
     server->warned_ms = loop_now_ms(host->loop);
     periodic_start(&server->membership, host->tasks, server_run_membership, server);
     periodic_start(&server->rotation, host->tasks, server_run_rotation, server);
+    periodic_start(&server->revocations, host->tasks, server_run_revocations, server);
     if (server->settings->pod_ranges[0] != '\0') {
         periodic_start(&server->kubelet_rights, host->tasks, server_run_kubelet_rights, server);
         periodic_start(&server->monitoring, host->tasks, server_run_monitoring, server);

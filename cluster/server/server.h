@@ -14,6 +14,7 @@
  *               record/act/monitoring.c         the objects that metrics scrapers need
  *               record/act/cluster_info.c       the object that installers need
  *               keys/act/access_routes.c        people's credentials, and nodes' tunnels
+ *               keys/act/revocations_pass.c     keeping revocations across restores
  *               keys/act/rotation_pass.c        replacing the keys
  *               keys/act/rotation_objects.c     the API objects that a rotation changes
  *               failover/act/failover_pass.c    probing the hosts, and tainting silent nodes
@@ -90,8 +91,15 @@ struct host_server {
     struct server_failover *failover;          /* owned; NULL without `up`; the caller starts it */
     struct child_watch *controllers;           /* the caller opens and closes it */
 
+    /* Revoked subjects that the store still admitted at the start (cluster/keys/revocations.h). The
+     * set does not change once the API serves. They are refused while the flag is set, which may be
+     * long if the store is full. */
+    struct dict owed;
+    _Atomic bool owes_revocations;
+    uint64_t revocations_sum; /* of the keys that the last pass has read; 0: it has failed */
+
     struct periodic membership, rotation, kubelet_rights;
-    struct periodic monitoring;
+    struct periodic monitoring, revocations;
     unsigned n_monitoring_failures;      /* in a row */
     enum kubelet_rights reviewed_rights; /* the result of the last pass of kubelet_rights */
     struct rotation_memory rotation_memory;

@@ -9,8 +9,8 @@
 
 /* "+" and "," sort before every character that a name can have. So the range from NAME to "NAME,"
  * has the two keys of that name's holder, and no other. */
-#define DETAILS_SUFFIX "+details"
 #define DETAILS_END ","
+#define PAGE_KEYS 1000
 #define TIMEOUT_MS 3000u /* short, since shutdown waits for these calls */
 
 struct wait {
@@ -46,10 +46,8 @@ static const char *read_range(struct server_pass *s, const char *key, const char
                               struct stored_list *out)
 {
     struct wait w = wait_of(s);
-    const struct store_range range = {.key = slice_str(key),
-                                      .end = slice_str(end),
-                                      .limit = STORED_LIST_MAX,
-                                      .serializable = may_lag};
+    const struct store_range range = {
+        .key = slice_str(key), .end = slice_str(end), .limit = PAGE_KEYS, .serializable = may_lag};
     struct store *store = s->store != NULL ? s->store : s->server->store;
     store_range(store, &range, &w.call);
     if (may_lag) { /* Every request of a node makes such a read, so it is attempted at once. */
@@ -80,7 +78,23 @@ const char *stored_get(struct server_pass *s, const char *key, bool may_lag,
 const char *stored_list(struct server_pass *s, const char *prefix, bool may_lag,
                         struct stored_list *out)
 {
-    return read_range(s, prefix, str_printf(s->arena, "%s\xff", prefix), may_lag, out);
+    const char *end = str_printf(s->arena, "%s\xff", prefix);
+    const char *error = read_range(s, prefix, end, may_lag, out);
+    for (struct stored_list page = *out; error == NULL && page.n == PAGE_KEYS;) {
+        const char *next = str_printf(s->arena, "%s\x01", page.items[page.n - 1].key);
+        error = read_range(s, next, end, may_lag, &page);
+        struct stored_value *all = xarena_calloc(s->arena, out->n + page.n + 1, sizeof(*all));
+        memcpy(mempcpy(all, out->items, out->n * sizeof(*all)), page.items, page.n * sizeof(*all));
+        *out = (struct stored_list){all, out->n + page.n};
+    }
+    return error;
+}
+
+const char *stored_api_key(const struct server_pass *s, const char *rest)
+{
+    const char *prefix = s->server->host->config.api_prefix;
+    return str_printf(s->arena, "%s%s%s%s", prefix[0] == '/' ? "" : "/", prefix,
+                      prefix[0] == '\0' || str_ends(prefix, "/") ? "" : "/", rest);
 }
 
 static struct store_op op_of(const char *key, enum store_action action, const char *text,
@@ -153,7 +167,7 @@ const char *stored_read_holder(struct server_pass *s, const char *name, bool may
                                struct holder *out)
 {
     struct stored_list list;
-    const char *key = str_printf(s->arena, STORED_HOSTS "%s", name);
+    const char *key = str_printf(s->arena, HOLDER_PREFIX "%s", name);
     const char *error =
         read_range(s, key, str_printf(s->arena, "%s" DETAILS_END, key), may_lag, &list);
     bool found = list.n > 0 && str_eq(list.items[0].key, key);
@@ -166,10 +180,10 @@ const char *stored_read_holder(struct server_pass *s, const char *name, bool may
 const char *stored_write_holder(struct server_pass *s, const char *name,
                                 const struct holder *holder)
 {
-    const char *key = str_printf(s->arena, STORED_HOSTS "%s", name);
+    const char *key = str_printf(s->arena, HOLDER_PREFIX "%s", name);
     const struct store_op ops[] = {
         op_of(key, STORE_PUT, holder->key, holder->revision),
-        op_of(str_printf(s->arena, "%s" DETAILS_SUFFIX, key), STORE_PUT,
+        op_of(str_printf(s->arena, "%s" HOLDER_DETAILS, key), STORE_PUT,
               holder_details(s->arena, holder), STORED_ANY_REVISION),
         op_of(RECORD_KEY, STORE_KEEP, "", s->revision),
     };

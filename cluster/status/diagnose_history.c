@@ -15,8 +15,8 @@ const struct cluster_record *diagnose_record(struct arena *a, const struct clust
         return NULL;
     }
     const char *server = host_is_server(state) || state->has_store ? state->identity.name : NULL;
-    const struct history_choice choice =
-        history_choose(a, &(struct history_view){record, server, facts->probes, facts->n_probes});
+    const struct history_choice choice = history_choose(
+        a, &(struct history_view){record, server, facts->probes, facts->n_probes, &state->served});
     record = choice.moves ? &choice.best->report->record : record;
     for (size_t i = 0; i < facts->n_probes; i++) {
         const struct server_report *report = facts->probes[i].report;
@@ -35,7 +35,8 @@ static bool will_follow(const struct diagnoser *d, const struct server_report *r
     const struct server_entry *entry = record_server_of(&report->record, report->member);
     const char *const *urls = record_urls(d->arena, &report->record, NULL);
     struct server_probe *probes = xarena_calloc(d->arena, d->facts->n_probes, sizeof(*probes));
-    struct history_view view = {&report->record, entry != NULL ? entry->name : "", probes, 0};
+    struct history_view view = {&report->record, entry != NULL ? entry->name : "", probes, 0,
+                                &report->served};
     for (size_t i = 0; i < d->facts->n_probes; i++) {
         if (str_in(d->facts->probes[i].url, urls)) {
             probes[view.n_probes++] = d->facts->probes[i];
@@ -88,6 +89,14 @@ static void check_split(struct diagnoser *d, const struct host_row *row)
                    describe_side(a, &report->record, &report->served, report->has_leader),
                    describe_side(a, d->out.record,
                                  serves ? &d->serving->report->served : &state->served, serves));
+    bool is_earlier = history_compare(&report->record, d->out.record) < 0;
+    const char *lacks = is_earlier
+                            ? history_lacks(a, &report->record, &report->served, d->out.record)
+                            : history_lacks(a, d->out.record, &state->served, &report->record);
+    if (lacks != NULL) {
+        text = str_printf(a, "%s. %s side has later %s than the restore", text,
+                          is_earlier ? "That" : "This", lacks);
+    }
     struct fault fault = {FAULT_SPLIT, row->name, text, .steps = {{FIX_STATUS, .hosts = there}}};
     if (will_follow(d, report)) {
         fault.steps[0] = (struct fix){FIX_WAIT, .text = "it has followed the restore"};

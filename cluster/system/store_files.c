@@ -2,14 +2,19 @@
 #include "cluster/system/store_files.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "api/tls/pki.h"
+#include "base/clock.h"
 #include "base/files.h"
 #include "base/hash.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/record/requested.h"
+#include "engine/engine_internal.h"
 #include "engine/record.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/roll_forward.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
 #include "recovery/migrate/survivor.h"
@@ -29,41 +34,118 @@ static const char *error_of(struct arena *a, enum err e, const struct err_ctx *e
 struct reading {
     struct arena *arena;
     struct restore_content *content;
-    uint64_t hashes[2]; /* the hash of all rows so far, and that of the last row */
+    uint64_t hashes[2];  /* the hash of all rows so far, and that of the last row */
+    uint64_t write_hash; /* of the last row that counts as a write */
+    struct bytes record;
+    struct dict rows; /* for revocations_of */
 };
 
 static enum err read_row(void *arg, enum bucket bucket, struct slice key, struct slice value,
                          struct err_ctx *ec)
 {
-    (void)bucket, (void)key, (void)ec;
+    (void)bucket, (void)ec;
     struct reading *r = arg;
+    struct store_position *position = &r->content->position;
     r->hashes[1] = hash64(value.data, value.len);
     r->hashes[0] = hash64(r->hashes, sizeof(r->hashes));
     struct kv_view kv;
-    if (kv_decode(value, &kv) != OK || kv.key.len == 0) {
+    struct rev rev;
+    bool is_deletion = false;
+    if (record_key_decode(key, &rev, &is_deletion) != OK || kv_decode(value, &kv) != OK ||
+        kv.key.len == 0) {
         return OK; /* a row without a key only raises the revision */
     }
+    position->revision = rev.main;
+    if (history_counts_write(kv.key)) {
+        position->written = rev.main;
+        r->write_hash = r->hashes[1] + (uint64_t)rev.main;
+    }
     if (slice_eq(kv.key, slice_str(RECORD_KEY))) {
-        const struct cluster_record *record = record_parse(r->arena, kv.value);
-        r->content->cluster = record != NULL ? str_copy(r->arena, record->id) : NULL;
-        r->content->compresses = record_has(record, RECORD_COMPRESSION);
+        r->record.len = 0;
+        bytes_add(&r->record, kv.value.data, kv.value.len);
+    } else if (revocations_reads(kv.key) && is_deletion) {
+        dict_remove(&r->rows, kv.key);
+    } else if (revocations_reads(kv.key)) {
+        dict_put(&r->rows, slice_str(str_of_slice(r->arena, kv.key)),
+                 str_of_slice(r->arena, kv.value));
     }
     r->content->has_objects |=
         memmem(kv.key.data, kv.key.len, FIRST_OBJECT, strlen(FIRST_OBJECT)) != NULL;
     return OK;
 }
 
+/* The revision is that of the last key, without a restore's bump. Until its server has started, a
+ * restored store has the record of its former history, and must not pass for its newest state. */
+static enum err read_content(struct arena *a, struct store_file *file, struct restore_content *out,
+                             struct err_ctx *ec)
+{
+    struct reading r = {.arena = a, .content = out, .rows.arena = a};
+    *out = (struct restore_content){0};
+    enum err e = store_file_walk(file, BUCKET_BIT(BUCKET_KEY), read_row, &r, ec);
+    const struct cluster_record *record = record_parse(a, slice_str(str_take_bytes(a, &r.record)));
+    out->digest = str_printf(a, "%016" PRIx64, r.hashes[0]);
+    out->position.digest = str_printf(a, "%016" PRIx64, r.write_hash);
+    if (e == OK && record != NULL) {
+        out->cluster = record->id;
+        out->compresses = record_has(record, RECORD_COMPRESSION);
+        out->revocations = revocations_of(a, &r.rows, record, out->position.revision);
+        out->position.history = history_name(a, record);
+    }
+    return e;
+}
+
 const char *store_files_read(struct arena *a, const char *file, struct restore_content *out)
 {
-    struct reading reading = {.arena = a, .content = out};
     struct store_file *source = xarena_calloc(a, 1, sizeof(*source));
     struct err_ctx ec = {{0}};
     enum err e = store_file_open(file, source, &ec);
-    if (e == OK) {
-        e = store_file_walk(source, BUCKET_BIT(BUCKET_KEY), read_row, &reading, &ec);
-    }
+    e = e == OK ? read_content(a, source, out, &ec) : e;
     store_file_close(source);
-    out->digest = str_printf(a, "%016" PRIx64, reading.hashes[0]);
+    return error_of(a, e, &ec);
+}
+
+const char *store_files_read_latest(struct arena *a, const char *snapshot, const char *scratch,
+                                    struct restore_content *out)
+{
+    const char *stem =
+        str_printf(a, "%.*s", (int)(strlen(snapshot) - strlen(ARCHIVE_SNAPSHOT)), snapshot);
+    if (!str_ends(snapshot, ARCHIVE_SNAPSHOT) ||
+        !files_exist(str_printf(a, "%s" ARCHIVE_LOG, stem))) {
+        return store_files_read(a, snapshot, out);
+    }
+    struct store_file *source = xarena_calloc(a, 1, sizeof(*source));
+    struct logger *log = log_create(STDERR_FILENO, LOG_ERROR, LOG_CONSOLE, clock_real());
+    struct err_ctx ec = {{0}};
+    enum err e = store_file_open(snapshot, source, &ec);
+    e = e == OK ? roll_forward(source, snapshot, "latest", 0, scratch, log, &(int64_t){0}, &ec) : e;
+    e = e == OK ? read_content(a, source, out, &ec) : e;
+    store_file_close(source);
+    log_destroy(&log);
+    files_remove(scratch);
+    return e == OK ? NULL : str_or(store_files_read(a, snapshot, out), error_of(a, e, &ec));
+}
+
+/* A compaction may have removed the record of a deletion, so it counts as a write. */
+const char *store_files_read_own(struct arena *a, const struct host *host,
+                                 struct restore_content *out)
+{
+    struct survivor *survivor = xarena_calloc(a, 1, sizeof(*survivor));
+    struct store_file *file = &survivor->own.store;
+    struct err_ctx ec = {{0}};
+    enum err e = survivor_read(survivor, datadir_path(a, host, STORE), "", &ec);
+    if (e == OK && survivor->own.n_entries > 0) {
+        e = survivor_apply(survivor, survivor->own.n_entries, &ec);
+        e = e == OK ? store_file_read_head(file, &ec) : e;
+    }
+    e = e == OK ? read_content(a, file, out, &ec) : e;
+    uint64_t compacted = store_head_number(&file->head, BUCKET_META, ROW_SCHEDULED_COMPACT);
+    out->position.written = MAX(out->position.written, (int64_t)compacted);
+    out->position.term = (int64_t)survivor->end.term;
+    survivor_close(survivor);
+    if (e != OK) {
+        const char *path = datadir_path(a, host, STORE "/" LAYOUT_SNAP "/" LAYOUT_STORE);
+        (void)!store_files_read(a, path, out); /* the first error is the one to report */
+    }
     return error_of(a, e, &ec);
 }
 

@@ -2,7 +2,7 @@
  *
  * What        A backup is first *staged*: it is unpacked beside the store, on the same disk. One
  *             rename then installs it.
- * Callers     execute.c, restore.c.
+ * Callers     execute.c, supervisor.c, cluster/restore/act, revocations_file.c.
  * Thread      the arena's owner. The calls block.
  */
 #ifndef CLUSTER_SYSTEM_STORE_FILES_H
@@ -13,6 +13,14 @@
 
 MUST_CHECK const char *store_files_read(struct arena *a, const char *file,
                                         struct restore_content *out);
+/* The same for a scheduled backup, at the end of its archived log if it has one. `scratch` is a new
+ * folder, which is removed again. */
+MUST_CHECK const char *store_files_read_latest(struct arena *a, const char *snapshot,
+                                               const char *scratch, struct restore_content *out);
+/* The same for this host's stopped store, with its whole log applied. If only that log fails, as
+ * for lack of room, *out is filled in without it, and the error is returned too. */
+MUST_CHECK const char *store_files_read_own(struct arena *a, const struct host *host,
+                                            struct restore_content *out);
 /* Stages a store from a snapshot, as the only member of a new cluster. The server may run
  * meanwhile. */
 MUST_CHECK const char *store_files_stage(struct arena *a, const struct host *host, const char *file,

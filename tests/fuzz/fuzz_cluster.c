@@ -3,6 +3,7 @@
 #include "base/files.h"
 #include "cluster/keys/access.h"
 #include "cluster/keys/act/credentials.h"
+#include "cluster/keys/revocations.h"
 #include "cluster/members/admit.h"
 #include "cluster/members/presence.h"
 #include "cluster/members/token.h"
@@ -67,6 +68,24 @@ static void check_in_and_leave(struct arena *a, const struct val *body)
     presence_hear(&presence, &answer, 0, 0);
 }
 
+/* The input is a host's file, and also each of the store's values. */
+static void inherit_revocations(struct arena *a, struct slice input)
+{
+    struct dict rows = {.arena = a};
+    STRINGS_EACH (key, STRINGS(REVOCATIONS_KEY, ACCESS_KEY, "/pintle/hosts/w+details")) {
+        dict_put(&rows, slice_str(*key), str_of_slice(a, input));
+    }
+    dict_put(&rows, slice_str("/pintle/hosts/w"), "K");
+    struct revocations *state = revocations_of(a, &rows, &(struct cluster_record){.id = "x"}, 9);
+    const struct revocations *earlier = revocations_parse(a, input);
+    if (state != NULL && earlier != NULL) {
+        revocations_inherit(a, state, earlier);
+        (void)revocations_describe(a, state, earlier, false);
+        (void)revocations_settle(a, state);
+        ASSERT(revocations_parse(a, slice_str(revocations_text(a, state))) != NULL);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena *a = xarena_create(0);
@@ -95,6 +114,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         access_apply(a, list, &change, 0) == NULL && change.add.id[0] != '\0') {
         ASSERT(access_refusal(list, &(struct access_bearer){"", change.add.id, NULL}) == NULL);
     }
+    inherit_revocations(a, input);
     const struct fileset *set = fileset_decode(a, kube_json_parse(a, input, NULL));
     STRINGS_EACH (name, fileset_names(a, set, "")) {
         ASSERT(path_stays_below(*name));

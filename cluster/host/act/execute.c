@@ -112,6 +112,35 @@ static const char *leave(struct arena *a, const struct host *host, bool *has_lef
     return error;
 }
 
+static const char *set_store_aside(struct arena *a, const struct host *host,
+                                   struct host_payload *payload)
+{
+    const char *error = revocations_keep(a, host, &payload->revocations);
+    return error != NULL ? error : store_files_set_aside(a, host, &payload->aside);
+}
+
+/* If only the log cannot be read here, the position is too early, and other servers keep their
+ * data. Any other error also ends the recovery. */
+static const char *refound_store(struct arena *a, const struct host *host, uint64_t bump,
+                                 struct host_payload *payload)
+{
+    struct restore_content content = {0};
+    (void)!store_files_read_own(a, host, &content);
+    payload->taken = content.position;
+    return store_files_refound(a, host, bump, &payload->aside, &payload->revision);
+}
+
+static const char *save_record(struct arena *a, const struct host *host,
+                               const struct cluster_record *planned,
+                               const struct host_payload *payload)
+{
+    struct cluster_record *record = record_copy(a, planned);
+    if (is_set(payload->taken.history)) {
+        history_take(record, payload->taken);
+    }
+    return record_save(a, datadir_path(a, host, DATADIR_RECORD), record);
+}
+
 const char *host_act(struct arena *a, const struct host *host, const struct host_action *action,
                      struct host_payload *payload)
 {
@@ -121,7 +150,7 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_SAVE_IDENTITY:
         return host_identity_save(a, host, action->identity);
     case HOST_SAVE_RECORD:
-        return record_save(a, datadir_path(a, host, DATADIR_RECORD), action->record);
+        return save_record(a, host, action->record, payload);
     case HOST_SAVE_SERVED:
         return service_note_save(a, host, action->served);
     case HOST_SAVE_FLAGS:
@@ -146,11 +175,11 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
         return store_files_stage(a, host, payload->store_file, payload->store_has_checksum,
                                  payload->compresses_store, action->number);
     case HOST_SET_STORE_ASIDE:
-        return store_files_set_aside(a, host, &payload->aside);
+        return set_store_aside(a, host, payload);
     case HOST_INSTALL_STORE:
         return store_files_install(a, host);
     case HOST_REFOUND_STORE:
-        return store_files_refound(a, host, action->number, &payload->aside, &payload->revision);
+        return refound_store(a, host, action->number, payload);
     case HOST_DROP_STORE:
         return store_files_drop(a, host);
     case HOST_STOP_SERVICE:

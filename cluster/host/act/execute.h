@@ -10,6 +10,7 @@
 
 #include "cluster/host/act/host.h"
 #include "cluster/host/action.h"
+#include "cluster/keys/act/revocations_file.h"
 
 /* The names in the data directory that HOST_DROP_FILES removes, and NULL. */
 extern const char *const datadir_own_files[];
@@ -23,12 +24,14 @@ struct host_payload {
     const char *store_file;
     bool store_has_checksum;
     bool compresses_store; /* the store that is made from the file compresses its values */
+    struct revocations_found revocations; /* HOST_SET_STORE_ASIDE adds this host's own */
 
     /* Results. */
     const char *aside; /* where the former store was set aside; NULL: there was none */
     int lock;          /* the descriptor that locks the directory, once the service is stopped */
     int64_t revision;  /* the store's revision after HOST_REFOUND_STORE */
-    bool has_left;     /* HOST_LEAVE has succeeded */
+    struct store_position taken; /* and its position before; HOST_SAVE_RECORD notes that */
+    bool has_left;               /* HOST_LEAVE has succeeded */
     bool has_dropped_backups;
 };
 

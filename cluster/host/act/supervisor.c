@@ -18,6 +18,7 @@
 #include "cluster/keys/act/credentials.h"
 #include "cluster/members/act/check_in.h"
 #include "cluster/system/server_user.h"
+#include "cluster/system/store_files.h"
 #include "cluster/up/act/flags_file.h"
 #include "node/kubelet/host/systemd.h"
 #include "node/kubelet/housekeeping/halt.h"
@@ -164,6 +165,18 @@ static void describe_server(struct step *t)
     t->in.member_name = str_or(host->config.member_name, t->in.state->identity.name);
 }
 
+/* A store that cannot be read may have any write. */
+static void read_position(struct step *t)
+{
+    struct restore_content *content = xarena_calloc(t->arena, 1, sizeof(*content));
+    const char *error = store_files_read_own(t->arena, t->s->host, content);
+    if (error != NULL) {
+        warn(t->s, "cannot tell whether this server has later writes than the recovery", error);
+        content->position = (struct store_position){.term = INT64_MAX, .written = INT64_MAX};
+    }
+    t->in.position = &content->position;
+}
+
 static void make_calls(struct step *t, struct supervise_needs needs)
 {
     const struct host *host = t->s->host;
@@ -184,6 +197,9 @@ static void make_calls(struct step *t, struct supervise_needs needs)
     t->in.surveyed = needs.survey;
     if (needs.survey) {
         describe_server(t);
+    }
+    if (needs.survey && supervise_needs_position(t->arena, &t->in)) {
+        read_position(t);
     }
 }
 

@@ -7,7 +7,6 @@
 #include "api/tls/pki.h"
 #include "cluster/server/internal.h"
 
-#define ACCESS_KEY STORED_PREFIX "access"
 #define COPY_MS 1000u /* the age at which a loop's copy is read again from the local member */
 #define WRITES_MAX 5u
 #define DAMAGED "the list of credentials in the store is damaged: restore a backup"
@@ -120,6 +119,26 @@ struct kube_status *route_credentials(struct server_pass *s, struct route_call *
     return route_unavailable(s->arena, error);
 }
 
+const char *server_change_access(struct server_pass *s, const struct access_change *change,
+                                 struct val **answer, const char **refusal)
+{
+    struct arena *a = s->arena;
+    const char *error = NULL;
+    for (unsigned i = 0; i == 0 || (i < WRITES_MAX && error != NULL && !s->in_doubt); i++) {
+        struct stored_value value;
+        struct access_list *list;
+        error = load(s, &value, &list);
+        *refusal = error == NULL ? access_apply(a, list, change, pki_now_s()) : NULL;
+        if (error != NULL || *refusal != NULL) {
+            return error;
+        }
+        *answer = shape_encode(a, access_list_shape, list);
+        error = stored_put(s, ACCESS_KEY, kube_json_text(a, *answer), &value.revision);
+    }
+    s->server->n_access_changes += error == NULL;
+    return error;
+}
+
 struct kube_status *route_change_credentials(struct server_pass *s, struct route_call *call)
 {
     struct arena *a = s->arena;
@@ -128,23 +147,13 @@ struct kube_status *route_change_credentials(struct server_pass *s, struct route
         !shape_decode(a, access_change_shape, call->body, &change)) {
         return kube_bad_request(a, "the body is no change of credentials");
     }
-    const char *error = NULL;
-    for (unsigned i = 0; i == 0 || (i < WRITES_MAX && error != NULL && !s->in_doubt); i++) {
-        struct stored_value value;
-        struct access_list *list;
-        error = load(s, &value, &list);
-        if (error != NULL) {
-            break;
-        }
-        const char *refusal = access_apply(a, list, &change, pki_now_s());
-        if (refusal != NULL) {
-            return kube_fail(a, 409, "Conflict", "%s", refusal);
-        }
-        call->answer = shape_encode(a, access_list_shape, list);
-        error = stored_put(s, ACCESS_KEY, kube_json_text(a, call->answer), &value.revision);
+    const char *refusal = NULL;
+    const char *error = server_change_access(s, &change, &call->answer, &refusal);
+    if (refusal != NULL) {
+        return kube_fail(a, 409, "Conflict", "%s", refusal);
     }
     if (error == NULL) {
-        s->server->n_access_changes++;
+        periodic_wake(&s->server->revocations);
         kube_changes_announce(call->request->server->primary->changes,
                               kube_dep_id_of_key(slice_str(ACCESS_KEY)));
         log_info(s->server->host->log, "changed the credentials",

@@ -65,13 +65,18 @@ struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host
 /* The cross-signed CA certificates that the API presents after its own; may be "". */
 const char *rotation_chain(struct arena *a, const struct host *host, const char **error);
 
-/* `keys` are those of a backup. If this host has rotated them since, the result has this host's CAs
- * and token key instead, so that running hosts keep working, and replaced keys stay invalid. */
+/* Whether the packed keys `x` are from a later rotation than `y`. Either may be NULL. */
+bool rotation_keys_are_later(struct arena *a, const struct val *x, const struct val *y);
+/* `keys` are those of a backup, and `later` those of another one, or NULL. If this host or `later`
+ * has rotated them since, the result has the latest CAs and token key instead, so that running
+ * hosts keep working, and replaced keys stay invalid. */
 const struct val *rotation_keep_later_keys(struct arena *a, const struct host *host,
-                                           const struct val *keys, const char **error);
-/* Lines for the operator about which keys a restore of `keys` would keep or bring back; may be
- * "". */
+                                           const struct val *keys, const struct val *later,
+                                           const char **error);
+/* Lines for the operator about which of a backup's `keys` stay replaced, and which come back, if
+ * `kept` is restored; may be "". */
 const char *rotation_describe_restore(struct arena *a, const struct host *host,
-                                      const struct val *keys, const char **error);
+                                      const struct val *keys, const struct val *kept,
+                                      const char **error);
 
 #endif

@@ -104,20 +104,35 @@ struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host
 
 /* --- restores --- */
 
-static bool has_later_keys(struct arena *a, const struct host *host, const struct val *keys,
-                           const char **error)
+static struct rotation rotation_in(struct arena *a, const struct val *keys)
 {
+    return rotation_parse(a, keys_file(a, keys, ROTATION_FILE));
+}
+
+bool rotation_keys_are_later(struct arena *a, const struct val *x, const struct val *y)
+{
+    const struct rotation both[] = {rotation_in(a, x), rotation_in(a, y)};
+    return rotation_is_later(&both[0], &both[1]);
+}
+
+/* The shared set with the latest keys; NULL if `keys` are the latest. */
+static const struct fileset *later_set(struct arena *a, const struct host *host,
+                                       const struct val *keys, const struct val *later,
+                                       const char **error)
+{
+    const struct val *latest = rotation_keys_are_later(a, later, keys) ? later : keys;
     const struct rotation own = rotation_installed(a, host, error);
-    const struct rotation saved = rotation_parse(a, keys_file(a, keys, ROTATION_FILE));
-    return rotation_is_later(&own, &saved);
+    const struct rotation saved = rotation_in(a, latest);
+    return rotation_is_later(&own, &saved) ? shared_installed(a, host, error)
+           : latest != keys                ? keys_set(a, latest)
+                                           : NULL;
 }
 
 const struct val *rotation_keep_later_keys(struct arena *a, const struct host *host,
-                                           const struct val *keys, const char **error)
+                                           const struct val *keys, const struct val *later,
+                                           const char **error)
 {
-    const struct fileset *own = keys != NULL && has_later_keys(a, host, keys, error)
-                                    ? shared_installed(a, host, error)
-                                    : NULL;
+    const struct fileset *own = keys != NULL ? later_set(a, host, keys, later, error) : NULL;
     if (own == NULL) {
         return keys;
     }
@@ -143,9 +158,9 @@ const struct val *rotation_keep_later_keys(struct arena *a, const struct host *h
 }
 
 const char *rotation_describe_restore(struct arena *a, const struct host *host,
-                                      const struct val *keys, const char **error)
+                                      const struct val *keys, const struct val *kept,
+                                      const char **error)
 {
-    const struct val *kept = rotation_keep_later_keys(a, host, keys, error);
     const char *back[N_ROTATION_PARTS + 1] = {0};
     const char *staying[N_ROTATION_PARTS + 1] = {0};
     size_t n_back = 0;

@@ -243,6 +243,7 @@ struct kube_status *route_remove(struct server_pass *s, struct route_call *call)
         admit_remove(a, view, &call->caller, &request, &name, plan, &gone);
     size_t done = 0;
     error = server_execute(s, plan, &done);
+    periodic_wake(&s->server->revocations);
     if (entry != NULL) {
         periodic_wake(&s->server->membership);
     }

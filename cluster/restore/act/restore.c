@@ -87,12 +87,13 @@ static const char *choose_keys(struct arena *a, const struct host *host, struct 
 {
     const char *error = NULL;
     if (job->request.file != NULL && !job->request.copy) {
-        STRINGS_EACH (
-            line,
-            str_split(a, rotation_describe_restore(a, host, job->payload.keys, &error), '\n')) {
+        const struct val *kept =
+            rotation_keep_later_keys(a, host, job->payload.keys, job->later_keys, &error);
+        const char *text = rotation_describe_restore(a, host, job->payload.keys, kept, &error);
+        STRINGS_EACH (line, str_split(a, text, '\n')) {
             words_add(a, job->notices, *line);
         }
-        job->payload.keys = rotation_keep_later_keys(a, host, job->payload.keys, &error);
+        job->payload.keys = kept;
         const struct val *keys = keys_keep_settings(a, host, job->payload.keys, &error);
         if (keys != job->payload.keys) {
             words_add(a, job->notices,
@@ -103,11 +104,29 @@ static const char *choose_keys(struct arena *a, const struct host *host, struct 
         if (keys == NULL) {
             name_replaced_keys(a, host, job, &error);
         }
-        words_add(a, job->notices,
-                  "Kubeconfigs and tokens that were revoked after this backup work again: see "
-                  "`pintle-kube credentials`.");
     }
     return error;
+}
+
+static void describe_access(struct arena *a, struct restore_job *job)
+{
+    const struct revocations *backup = job->request.content.revocations;
+    const struct revocations_found *found = &job->payload.revocations;
+    if (job->request.file == NULL || job->request.copy) {
+        return;
+    }
+    STRINGS_EACH (line, backup != NULL ? revocations_describe(a, backup, found->newest,
+                                                              job->request.backup_access)
+                                       : NULL) {
+        words_add(a, job->notices, *line);
+    }
+    if (found->unread != NULL) {
+        words_addf(a, job->notices, "Warning: this host's latest revocations may be missing: %s",
+                   found->unread);
+    }
+    words_add(a, job->notices,
+              "Roles, bindings, service accounts and all other objects are data, and have gone "
+              "back to the backup.");
 }
 
 const char *restore_open(struct arena *a, const struct host *host, struct restore_job *job)
@@ -151,8 +170,12 @@ static const char *ask_servers(struct arena *a, const struct host *host, struct 
     struct host unpacked = *host;
     unpacked.config.data_dir = datadir_path(a, host, DATADIR_UNPACKED);
     struct kube_client client = {0};
-    const char *error =
-        job->request.record != NULL ? keys_unpack(a, &unpacked, job->payload.keys) : NULL;
+    const char *error = NULL;
+    const struct val *keys =
+        rotation_keep_later_keys(a, &unpacked, job->payload.keys, job->later_keys, &error);
+    if (error == NULL && job->request.record != NULL) {
+        error = keys_unpack(a, &unpacked, keys);
+    }
     const struct cluster_record *servers = restore_servers(&job->state, &job->request);
     if (error != NULL || servers == NULL) {
         return error;
@@ -180,6 +203,7 @@ static const char *execute(struct arena *a, const struct host *host, struct rest
     size_t failed = 0;
     const char *error = host_execute(a, host, plan, &job->payload, &failed);
     if (error == NULL) {
+        describe_access(a, job);
         return job->payload.keys != NULL ? server_user_forget(a, host) : NULL;
     }
     const struct host_plan undo = restore_undo(&job->state, plan, failed);
@@ -207,6 +231,10 @@ static const char *plan_and_execute(struct arena *a, const struct host *host,
 {
     const char *file = job->payload.store_file;
     const char *error = file != NULL ? store_files_read(a, file, &job->request.content) : NULL;
+    revocations_add(&job->payload.revocations, job->request.content.revocations);
+    if (error == NULL && job->request.content.cluster != NULL && !job->request.copy) {
+        restore_find_later(a, host, job);
+    }
     if (error == NULL) {
         error = ask_servers(a, host, job);
     }

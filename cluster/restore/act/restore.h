@@ -11,15 +11,18 @@
 
 #include "cluster/host/act/execute.h"
 #include "cluster/restore/plan.h"
+#include "recovery/offsite/fetch.h"
 
 /* The caller sets the first group, and zeroes the rest. */
 struct restore_job {
     const char *snapshot; /* the path of the file with the attachment; NULL: this host's store */
-    struct host_payload payload;    /* the caller sets the store's file */
-    struct restore_request request; /* the caller sets file, force, gone and copy */
+    struct host_payload payload;          /* the caller sets the store's file */
+    struct restore_request request;       /* the caller sets file, gone and the flags */
+    const struct offsite_request *bucket; /* the download that has brought the file; else NULL */
 
     struct host_state state;
     const struct val *attachment; /* NULL: the file has none */
+    const struct val *later_keys; /* the latest in the other backups that were found; else NULL */
     struct val *notices;          /* a list of sentences for the operator */
     bool has_stopped; /* the restore has failed, and has done nothing but stop the service */
 };
@@ -32,5 +35,8 @@ MUST_CHECK const char *restore_open(struct arena *a, const struct host *host,
  * until the process ends. */
 MUST_CHECK const char *restore_apply(struct arena *a, const struct host *host,
                                      struct restore_job *job);
+
+/* later.c, for restore.c: add the revocations and keys of later backups to the job. */
+void restore_find_later(struct arena *a, const struct host *host, struct restore_job *job);
 
 #endif

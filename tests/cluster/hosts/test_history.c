@@ -72,7 +72,7 @@ static struct cluster_record *record_of(struct arena *a, enum side side)
         history_begin(a, record,
                       &(struct history_start){by, by, AGO(100),
                                               side == FORCED || side == OTHER_CLUSTER, NULL,
-                                              gone[side], digests[side]});
+                                              gone[side], digests[side], false});
     }
     record->history.unwritten &= side != WRITTEN_BY_A;
     record->epoch += side == BY_RELEASE;
@@ -133,12 +133,99 @@ static void a_server_gives_up_writes_only_on_the_operators_word(void **state)
         const struct server_probe probes[] = {
             peer_of(a, choices[i].peer, own),
             life_answer(a, "c", record_of(a, choices[i].theirs), NULL)};
-        const struct history_view view = {own, choices[i].is_worker ? NULL : "a", probes, 2};
+        const struct history_view view = {own, choices[i].is_worker ? NULL : "a", probes, 2, NULL};
         const struct history_choice choice = history_choose(a, &view);
         enum verdict verdict = choice.moves ? FOLLOWS : choice.is_split ? SPLIT : STAYS;
         if (verdict != choices[i].verdict) {
             fail_msg("%s: %d", choices[i].claim, (int)verdict);
         }
+    }
+}
+
+/* The recovery has taken a store with this position, and the named server a has `own`. */
+static const struct store_position taken = {NULL, "0", .term = 4, .revision = 100, .digest = "x"};
+static const struct {
+    const char *claim;
+    struct store_position own;
+    enum verdict verdict;
+} recoveries[] = {
+    {"a server that has not read its store yet is stopped for that", {0}, FOLLOWS},
+    {"one with the same writes follows", {.term = 4, .written = 100, .digest = "x"}, FOLLOWS},
+    {"so does one with fewer", {.term = 4, .written = 90, .digest = "w"}, FOLLOWS},
+    {"one with a later write stays", {.term = 4, .written = 101, .digest = "y"}, SPLIT},
+    {"unless no quorum has had it", {.term = 3, .written = 101, .digest = "y"}, FOLLOWS},
+    {"an election is no write", {.term = 5, .written = 90, .digest = "x"}, FOLLOWS},
+    {"after it, a revision may hold another write",
+     {.term = 5, .written = 99, .digest = "y"},
+     SPLIT},
+};
+
+static enum verdict verdict_of(struct arena *a, const struct cluster_record *own,
+                               struct service_note note, const struct cluster_record *theirs)
+{
+    const struct server_probe probe = life_answer(a, "c", theirs, NULL);
+    note.history = history_name(a, own);
+    return history_choose(a, &(struct history_view){own, "a", &probe, 1, &note}).moves ? FOLLOWS
+                                                                                       : SPLIT;
+}
+
+static void a_named_server_keeps_the_writes_that_a_recovery_lacks(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_record *once = record_of(a, WITHOUT_A);
+    history_take(once, taken);
+    struct cluster_record *twice = record_copy(a, once);
+    history_begin(a, twice, &(struct history_start){"d", "c", AGO(50), .gone = STRINGS("a")});
+    const struct cluster_record *forced = life_restored(a, once, "c", AGO(50), true);
+    for (size_t i = 0; i < ARRAY_LEN(recoveries); i++) {
+        const struct cluster_record *own = record_of(a, FIRST);
+        const struct service_note note = {.position = recoveries[i].own};
+        if (verdict_of(a, own, note, once) != recoveries[i].verdict ||
+            verdict_of(a, own, note, twice) != recoveries[i].verdict ||
+            verdict_of(a, own, note, forced) != FOLLOWS) {
+            fail_msg("%s", recoveries[i].claim);
+        }
+    }
+}
+
+static void a_restore_of_a_file_gives_up_only_earlier_writes(void **state)
+{
+    struct arena *a = *state;
+    const struct cluster_record *own = record_of(a, FIRST);
+    struct cluster_record *theirs = record_of(a, WITHOUT_A);
+    theirs->history.digest = "x";
+    assert_int_equal(verdict_of(a, own, (struct service_note){.written_s = AGO(120)}, theirs),
+                     FOLLOWS);
+    assert_int_equal(verdict_of(a, own, (struct service_note){.written_s = AGO(60)}, theirs),
+                     SPLIT);
+}
+
+static void a_server_keeps_the_keys_that_a_restore_lacks(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_record *own = record_of(a, FIRST);
+    struct cluster_record *theirs = record_of(a, FORCED);
+    const struct service_note note = {0};
+    own->rotation = (struct rotation_progress){.serial = 1, .parts = STRINGS("token-key")};
+    assert_int_equal(verdict_of(a, own, note, theirs), FOLLOWS);
+    own->rotation.finished = true;
+    assert_int_equal(verdict_of(a, own, note, theirs), SPLIT);
+    theirs->history.access_epoch = theirs->epoch;
+    assert_int_equal(verdict_of(a, own, note, theirs), FOLLOWS);
+    own->rotation.parts = STRINGS("encryption-key");
+    assert_int_equal(verdict_of(a, own, note, record_of(a, FORCED)), FOLLOWS);
+}
+
+static void what_a_cluster_writes_by_itself_is_no_write(void **state)
+{
+    (void)state;
+    STRINGS_EACH (key, STRINGS("/registry/leases/kube-node-lease/a", "/registry/minions/a",
+                               "/other/events/default/x", "/pintle/cluster", "compact_rev_key")) {
+        assert_false(history_counts_write(slice_str(*key)));
+    }
+    STRINGS_EACH (key,
+                  STRINGS("/registry/secrets/events/x", "/registry/example.com/leases/x", "x")) {
+        assert_true(history_counts_write(slice_str(*key)));
     }
 }
 
@@ -158,6 +245,10 @@ int main(void)
         cmocka_unit_test_prestate(a_restore_by_an_earlier_release_has_a_name_of_its_own, a),
         cmocka_unit_test_prestate(a_history_is_later_than_its_ancestors_whatever_the_clock_says, a),
         cmocka_unit_test_prestate(a_server_gives_up_writes_only_on_the_operators_word, a),
+        cmocka_unit_test_prestate(a_named_server_keeps_the_writes_that_a_recovery_lacks, a),
+        cmocka_unit_test_prestate(a_restore_of_a_file_gives_up_only_earlier_writes, a),
+        cmocka_unit_test_prestate(a_server_keeps_the_keys_that_a_restore_lacks, a),
+        cmocka_unit_test(what_a_cluster_writes_by_itself_is_no_write),
         cmocka_unit_test_prestate(a_note_counts_only_in_its_history, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

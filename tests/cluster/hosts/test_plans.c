@@ -253,11 +253,11 @@ static void a_plain_snapshot_has_to_be_of_this_cluster(void **state)
         int64_t founded_minor;
         bool fits;
     } rows[] = {
-        {"its own", {"sum", "x", true, false}, 37, true},
-        {"another's", {"sum", "y", true, false}, 0, false},
-        {"from before the record", {"sum", NULL, true, false}, 0, true},
-        {"this cluster has always had one", {"sum", NULL, true, false}, 37, false},
-        {"no Kubernetes", {"sum", NULL, false, false}, 0, false},
+        {"its own", {"sum", "x", true, .compresses = false}, 37, true},
+        {"another's", {"sum", "y", true, .compresses = false}, 0, false},
+        {"from before the record", {"sum", NULL, true, .compresses = false}, 0, true},
+        {"this cluster has always had one", {"sum", NULL, true, .compresses = false}, 37, false},
+        {"no Kubernetes", {"sum", NULL, false, .compresses = false}, 0, false},
     };
     struct arena *a = *state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -200,22 +200,6 @@ class People(AccessCase):
         self.assertEqual((watch.status, last_words(watch)), (200, 401))
 
     @lan.soak
-    def test_a_restore_undoes_later_revocations_and_invitations(self):
-        a = self.a.up()
-        early, early_id, _ = self.invite("--user=kim", "--role=cluster-admin")
-        leaked = self.keep(pathlib.Path(a.dir, "admin.kubeconfig").read_text())
-        a.run("backup", f"{self.plane.dir}/backup")
-        late = self.invite("--user=ann")[0]
-        a.run("revoke", early_id)
-        a.run("revoke", "admin")
-        a.process.stop()
-        a.start("restore", f"{self.plane.dir}/backup", "--force").ready()
-        self.assertEqual([self.code(stem) for stem in (early, late, leaked)], [200, 401, 200])
-        self.assertEqual(self.listed()[early_id]["state"], "valid")
-        a.run("revoke", "admin")
-        self.assertEqual(self.code(leaked), 401)
-
-    @lan.soak
     def test_a_kubeconfig_names_the_server_that_has_made_it(self):
         for host in self.three():
             made = subprocess.check_output(host.words("invite", "--user=kim"), text=True)

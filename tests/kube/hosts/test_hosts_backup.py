@@ -126,6 +126,20 @@ class Restores(Case):
         self.assertIn("choose a side", b.run("status", status=1))
         self.assertEqual(glob.glob(f"{b.dir}/store/member.*"), [])
 
+    def test_a_named_server_with_a_later_write_does_not_follow_a_recovery(self):
+        a, b, c = self.three()
+        c.crash()
+        a.ok("POST", MAPS, {"metadata": {"name": "later"}})
+        a.crash()
+        b.crash()
+        c.start("restore", "--gone=a,b").ready()
+        a.start("up").process.wait_said("the cluster is split")
+        self.assertIn("This side has later writes than the restore", a.run("status", status=1))
+        self.assertEqual(glob.glob(f"{a.dir}/store/member.*"), [])
+        a.process.stop()
+        a.start("restore", "--force").ready()
+        wait_for(lambda: c.maps() == {"later"}, despite=(AssertionError, OSError))
+
 
 if __name__ == "__main__":
     main()

@@ -25,6 +25,7 @@ static const char *choose_source(struct program *p, struct restore_job *job)
     struct offsite_result *download =
         request != NULL ? xarena_calloc(a, 1, sizeof(*download)) : NULL;
     options_check(request != NULL ? bucket_download(a, &p->host, request, download) : NULL);
+    job->bucket = request;
     job->request.file = options_argument(p->flags);
     if (download == NULL) {
         job->snapshot = job->payload.store_file = job->request.file;
@@ -115,6 +116,7 @@ static void run_restore(struct program *p)
     struct arena *a = p->arena;
     struct restore_job job = {.request = {.force = option_on(p->flags, OPT_FORCE),
                                           .copy = option_on(p->flags, OPT_COPY),
+                                          .backup_access = option_on(p->flags, OPT_BACKUP_ACCESS),
                                           .gone = option_list(p->flags, OPT_GONE)}};
     const char *source = choose_source(p, &job);
     options_check(restore_open(a, &p->host, &job));

@@ -7,6 +7,7 @@
 #include "api/kube/serve/target.h"
 #include "api/kube/storage/storage.h"
 #include "api/store/store.h"
+#include "api/tls/pki.h"
 #include "base/string_list.h"
 #include "cluster/host/act/call.h"
 #include "cluster/server/server.h"
@@ -129,6 +130,11 @@ SIMULATE(http_exchange_certificate, struct x509_st *, const struct http_exchange
     return (void *)(uintptr_t)certificate_of(x->certificate);
 }
 
+SIMULATE(kube_authn_client_key, const char *, const struct kube_request *r)
+{
+    return pki_fingerprint(r->arena, r->exchange->certificate);
+}
+
 SIMULATE(http_exchange_is_local, bool, const struct http_exchange *x)
 {
     return x->is_local;
@@ -208,8 +214,10 @@ SIMULATE(kube_serve_create, enum err, const struct kube_serve_config *config,
          struct kube_serve **out, struct err_ctx *ec)
 {
     struct kube_serve *serve = *out = xarena_calloc(sim.arena, 1, sizeof(*serve));
-    serve->server = (struct kube_server){
-        .primary = &serve->server, .loop = config->loop, .tasks = config->tasks};
+    serve->server = (struct kube_server){.primary = &serve->server,
+                                         .loop = config->loop,
+                                         .tasks = config->tasks,
+                                         .changes = kube_changes_create()};
     serve->config = *config;
     serve->process = sim.process;
     const struct kube_encryption_texts file = {
@@ -242,6 +250,7 @@ SIMULATE(kube_listener_open_as, struct kube_listener *, struct program *p,
     judge_server_opens(
         sim.process->host,
         ((struct host_server *)sim.process->host->api->config.filters.arg)->settings);
+    task_start(sim.process->host->api->config.tasks, access_watch, handler.arg);
     return NULL;
 }
 

@@ -6,7 +6,8 @@
  *     `reset --force`, or `up --join` with a token of the other side of a restore. If `status` has
  *     advised the reset or the join, it must have said that data would be dropped.
  *   - `restore --force` has overruled its history, which the restoring host knew of.
- *   - The operator has named its host, in `restore --gone`, in `remove` or by replacing it. */
+ *   - The operator has named its host, in `restore --gone`, in `remove` or by replacing it. A
+ *     recovery gives up no write of the history that it recovers, whomever it names. */
 #include "cluster/members/admit.h"
 #include "tests/cluster/hosts/phases.h"
 #include "tests/cluster/hosts/sim/sim.h"
@@ -20,6 +21,7 @@ static struct seen {
     struct image store;
     const char *acts_as;
     uint64_t acts_since_ms, acted_ms;
+    int64_t n_rotations; /* of its keys, when its last `restore` began */
 } seen[HOSTS];
 
 static uint64_t excused;       /* writes */
@@ -106,10 +108,19 @@ static bool can_serve(const struct log *log)
 
 /* --- files --- */
 
+static int64_t rotations_of(const struct sim_host *h)
+{
+    struct slice file = disk_read(h, DATA "/authority/ca-rotation.json");
+    return val_int(kube_json_parse(sim.arena, file, NULL), "serial");
+}
+
 static void look_at(struct sim_host *h)
 {
     seen_of(h)->state = disk_state(sim.arena, h);
     seen_of(h)->store = image_at(h, DATA "/store" IMAGE_FILE);
+    if (seen_of(h)->state.record == NULL || seen_of(h)->state.unfinished == TASK_RESET) {
+        access_learn(h, NULL);
+    }
 }
 
 void judge_accident(struct sim_host *h)
@@ -135,7 +146,9 @@ static void note_restore(const struct process *p, const struct cluster_record *r
         log->is_overruled |= str_in("--force", p->words) &&
                              (log->record == NULL || str_in(history_name(sim.arena, log->record),
                                                             record->history.ancestors));
-        STRINGS_EACH (word, p->words) {
+        bool is_recovered =
+            !str_in(BACKUP_FILE, p->words) && log == seen_of(p->host)->store.data->log->parent;
+        STRINGS_EACH (word, is_recovered ? NULL : p->words) {
             STRINGS_EACH (name,
                           str_eq(*word, "--gone") ? str_split(sim.arena, word[1], ',') : NULL) {
                 dict_add(&log->given_up, slice_str(*name));
@@ -168,7 +181,13 @@ void judge_file(const char *path)
     }
     sim_require(host_may_move(from, to), h, "a host makes only legal moves, and not from %s to %s",
                 host_phase_name(from), host_phase_name(to));
+    if (before.store.data != NULL && seen_of(h)->store.data == NULL && now->record != NULL &&
+        now->unfinished != TASK_RESET && now->unfinished != TASK_RESTORE_COPY) {
+        access_learn(h, before.store.data);
+    }
     if (process_is(sim.process, "restore") && str_eq(name, DATADIR_RECORD)) {
+        sim_require(before.state.record == NULL || rotations_of(h) >= before.n_rotations, h,
+                    "no restore brings a replaced key back");
         note_restore(sim.process, now->record);
     } else if (before.state.record != NULL && now->record != NULL) {
         sim_require(now->record->epoch >= before.state.record->epoch, h,
@@ -204,6 +223,10 @@ void judge_command(const struct process *p)
         if (str_starts(*word, "--name=")) {
             judge_allow_removal(*word + strlen("--name="));
         }
+    }
+    if (process_is(p, "restore")) {
+        seen_of(p->host)->n_rotations =
+            own->state.unfinished == TASK_NONE ? rotations_of(p->host) : 0;
     }
     if (process_is(p, "remove")) {
         judge_allow_removal(p->words[2]);

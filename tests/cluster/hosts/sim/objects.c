@@ -12,7 +12,11 @@
 const char *objects_key(struct arena *a, const struct kube_serve *serve, const char *plural,
                         const char *name)
 {
-    return str_printf(a, "%s/%s/%s", serve->config.prefix, plural, name);
+    return str_printf(
+        a, "%s/%s/%s%s", serve->config.prefix, str_eq(plural, "nodes") ? "minions" : plural,
+        str_starts(name, "bootstrap-token-") || str_eq(name, RECORD_CONFIG_MAP) ? "kube-system/"
+                                                                                : "",
+        name);
 }
 
 /* Only one label is understood, with or without a value. Selectors of fields are ignored. */

@@ -54,7 +54,7 @@ void data_put(struct data *data, struct row row)
     for (size_t i = 0; i < at; i++) {
         rows[i] = data->rows[i];
     }
-    data->revision = row.revision = data->log->head->revision + 1;
+    data->key_revision = data->revision = row.revision = data->log->head->revision + 1;
     if (row.value != NULL) {
         row.key = str_copy(sim.arena, row.key);
         row.value = str_copy(sim.arena, row.value);
@@ -71,8 +71,8 @@ const struct data *raft_found(const struct data *from, struct sim_member self, u
 {
     struct data *data =
         arena_dup(sim.arena, from != NULL ? from : &(struct data){.revision = 1}, sizeof(*data));
-    logs = data->log =
-        arena_dup(sim.arena, &(struct log){.next = logs, .head = data}, sizeof(*logs));
+    logs = data->log = arena_dup(
+        sim.arena, &(struct log){.next = logs, .head = data, .parent = data->log}, sizeof(*logs));
     data->revision += (int64_t)bump;
     data->members[0] = self;
     data->n_members = 1;
@@ -233,6 +233,7 @@ struct data *raft_edit(const struct sim_host *h)
 void raft_commit(struct data *data)
 {
     judge_commit(data->log->head, data);
+    access_note_commit(data->log->head, data);
     replicate(data);
     data->log->head = data;
     raft_settle();

@@ -203,11 +203,13 @@ struct row {
 struct data {
     struct log *log;
     int64_t index, revision;
+    int64_t key_revision; /* the last one that has changed a key, and so no bump */
     struct sim_member members[MEMBERS_MAX];
     size_t n_members;
     const struct row **rows; /* sorted */
     size_t n_rows;
     uint64_t writes;
+    uint64_t revoked; /* the subjects of access.c */
 };
 
 /* All stores that one founding or restore has led to. */
@@ -220,7 +222,8 @@ struct log {
     const struct cluster_record *record; /* with which it has first served */
     uint64_t acknowledged;
     bool is_overruled;
-    struct dict given_up; /* names of hosts */
+    const struct log *parent; /* of the data that it was founded from */
+    struct dict given_up;     /* names of hosts */
 };
 
 /* What a member has in its files, and a snapshot in its first bytes. */
@@ -291,6 +294,17 @@ extern const struct kube_command sim_kubectl_command;
 void storm_set_up(void);
 void storm_run(void);
 void advice_follow(void);
+
+/* --- access.c --- */
+
+void access_set_up(void);
+void access_revoke(struct task *task, void *arg);
+const char *access_any_choice(void); /* a flag of `restore`, or "" */
+void access_note_commit(const struct data *before, struct data *data);
+/* The host knows what `data` has revoked. With NULL it has forgotten everything. */
+void access_learn(const struct sim_host *h, const struct data *data);
+/* A task of a server, whose struct kube_serve is `arg`. */
+void access_watch(struct task *task, void *arg);
 
 /* --- judge.c --- */
 

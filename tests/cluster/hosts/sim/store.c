@@ -6,9 +6,9 @@
 #include "api/proto/rpc.pb-c.h"
 #include "api/store/local.h"
 #include "base/files.h"
-#include "base/hash.h"
 #include "base/url.h"
 #include "cluster/system/store_files.h"
+#include "engine/record.h"
 #include "recovery/backup/archive.h"
 #include "recovery/migrate/migrate.h"
 #include "recovery/migrate/store_file.h"
@@ -234,19 +234,45 @@ SIMULATE(store_sizes_at, struct store_sizes, const char *path)
     return (struct store_sizes){0};
 }
 
-SIMULATE(store_files_read, const char *, struct arena *a, const char *file,
-         struct restore_content *out)
+static int by_revision(const void *left, const void *right)
 {
-    const struct data *data = image_at(sim.process->host, file).data;
-    const struct row *row = data_get(data, RECORD_KEY);
-    out->cluster = row != NULL ? record_parse(a, slice_str(row->value))->id : NULL;
-    out->has_objects = data->n_rows > 0;
-    uint64_t hash = 0;
-    for (size_t i = 0; i < data->n_rows; i++) {
-        hash = 31 * hash + hash64(data->rows[i]->value, strlen(data->rows[i]->value));
+    const struct row *x = *(const struct row *const *)left;
+    const struct row *y = *(const struct row *const *)right;
+    return x->revision != y->revision ? (x->revision > y->revision) - (x->revision < y->revision)
+                                      : strcmp(x->key, y->key);
+}
+
+/* The model keeps no deleted rows, so a last row stands for the revision of those. */
+SIMULATE(store_file_walk, enum err, struct store_file *file, unsigned buckets,
+         store_row_visitor *visit, void *arg, struct err_ctx *ec)
+{
+    const struct data *data = image_at(sim.process->host, file->path).data;
+    if (data == NULL) {
+        return err_set(ec, ERR_NOT_FOUND, "%s is no store", file->path);
     }
-    out->digest = str_printf(a, "%016" PRIx64, hash);
-    return NULL;
+    const struct row **rows = xarena_calloc(sim.arena, data->n_rows + 1, sizeof(void *));
+    for (size_t i = 0; i < data->n_rows; i++) {
+        rows[i] = data->rows[i];
+    }
+    qsort(rows, data->n_rows, sizeof(void *), by_revision);
+    rows[data->n_rows] = &(struct row){"compact_rev_key", "", .revision = data->key_revision};
+    for (size_t i = 0; i <= data->n_rows; i++) {
+        const struct kv_view kv = {slice_str(rows[i]->key), .mod_revision = rows[i]->revision,
+                                   .value = slice_str(rows[i]->value)};
+        uint8_t key[RECORD_KEY_BYTES_MAX];
+        size_t len = record_key_encode(key, (struct rev){.main = rows[i]->revision}, false);
+        struct buf *value = kv_encode_buf(&kv);
+        ASSERT(visit(arg, BUCKET_KEY, slice_of(key, len), buf_slice(value), ec) == OK);
+        buf_unref(&value);
+    }
+    return OK;
+}
+
+SIMULATE(survivor_read, enum err, struct survivor *s, const char *dir, const char *wal,
+         struct err_ctx *ec)
+{
+    s->own.store.path = str_copy(sim.arena, DATA "/store" IMAGE_FILE);
+    return OK;
 }
 
 SIMULATE(store_file_open, enum err, const char *path, struct store_file *file, struct err_ctx *ec)

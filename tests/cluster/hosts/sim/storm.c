@@ -220,7 +220,8 @@ static void restore_store(struct sim_host *h)
 static void restore_file(struct sim_host *h)
 {
     operator_fetch_backup(h, NULL);
-    operator_run(h, "restore " BACKUP_FILE "%s", draw(8) == 0 ? " --copy" : any_consent(h));
+    operator_run(h, "restore " BACKUP_FILE "%s%s", draw(8) == 0 ? " --copy" : any_consent(h),
+                 access_any_choice());
 }
 
 static void restore_apart(struct sim_host *h)
@@ -310,7 +311,7 @@ static void delete_nodes(struct sim_host *h)
     }
     EACH_HOST (other) {
         data_put(data,
-                 (struct row){.key = str_printf(sim.arena, "/registry/nodes/%s", other->label)});
+                 (struct row){.key = str_printf(sim.arena, "/registry/minions/%s", other->label)});
         if (n_known < 3 || n_busy > 1) {
             judge_allow_removal(other->label);
         }
@@ -424,6 +425,7 @@ void storm_set_up(void)
         const struct outcome again = operator_run(h, "up");
         sim_require(again.succeeded && !again.has_stopped_unit, h, "a repeated `up` does nothing");
     }
+    access_set_up();
     sim_sleep(2000);
     write_secret(sim.hosts);
     sim_require(operator_back_up(sim.hosts), sim.hosts, MANUAL);
@@ -441,6 +443,9 @@ void storm_run(void)
     sim.crash_rate = 15 * rates[draw(ARRAY_LEN(rates))];
     sim.stall_rate = rates[draw(ARRAY_LEN(rates))] / 2;
     sim.loss_rate = rates[draw(ARRAY_LEN(rates))];
+    for (unsigned i = 0; i < 3; i++) {
+        access_revoke(sim.task, NULL);
+    }
     for (unsigned n = 2 + draw(5); n > 0 || n_busy > 0; n -= n > 0) {
         if (n > 0) {
             n_busy++;
@@ -449,6 +454,7 @@ void storm_run(void)
         }
         sim_sleep(draw(8000));
         tasks_start(sim.process, run_write, NULL);
+        tasks_start(sim.process, access_revoke, NULL);
         struct sim_host *h = any_host();
         if (!h->is_on) {
             host_power_on(h);
