@@ -259,7 +259,8 @@ class Guide(chart.TestCase):
             self.sh(f"kubectl exec {name} -- pintlectl get greeting --command-timeout=15s "
                     "&& exit 9; true")
         self.assertEqual((self.server.ready("/api/v1/pods"), self.restarts()), ([], 0))
-        self.guide("Recover from the loss of most volumes")
+        self.assertRegex(self.guide("Recover from the loss of most volumes"), r" [1-9]\d*$")
+        self.guide("Recover from the loss of most volumes", 1)
         self.assert_kept()
 
     def test_tls_a_password_and_a_restore_from_a_bucket(self):

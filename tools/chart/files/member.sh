@@ -112,9 +112,12 @@ save_empty_snapshot() (
   if [[ (-v ETCDCTL_PASSWORD || $generated == *password*) && ! $password =~ ^[^[:space:]]+$ ]]; then
     fail "root's password in the Secret is empty, or has a space or a line end"
   fi
+  # A generated password is too long to guess, and a slow hash would let logins time out on a busy node.
+  local cost=()
+  [[ -v ETCDCTL_PASSWORD || ! $password =~ ^[0-9a-f]{48}$ ]] || cost=(--bcrypt-cost 4)
   unset "${!ETCD@}" PINTLE_USER_FILE
   export ETCDCTL_ENDPOINTS=unix://client:0 ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m
-  pintle --data-dir empty --log-level error --listen-peer-urls unix://peer:0 \
+  pintle --data-dir empty --log-level error "${cost[@]}" --listen-peer-urls unix://peer:0 \
     --listen-client-urls unix://client:0 --advertise-client-urls unix://client:0 &
   trap 'kill $!; wait' EXIT
   until [[ -S client:0 ]]; do
