@@ -25,6 +25,20 @@ additionalPrometheusRulesMap:
         expr: max_over_time(pintle_process_keeps_ending[5m]) > 0
         labels: {severity: critical}
         annotations: {summary: A process keeps crashing or hanging. Run pintle-kube status.}
+      - alert: PintleNearQuota
+        expr: etcd_mvcc_db_total_size_in_bytes{job="kube-etcd"} / etcd_server_quota_backend_bytes > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: The store will soon refuse new objects.}
+      - alert: PintleNoUsableBackup
+        expr: pintle_backup_local_none_usable{job="kube-etcd"} == 1
+        labels: {severity: warning}
+        annotations: {summary: A server has no usable backup. Run pintle-kube status.}
+      - alert: PintleBucketFails
+        expr: pintle_backup_offsite_fault{job="kube-etcd"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: A server cannot keep the bucket up to date. Run pintle-kube status.}
 
 prometheus:
   additionalRulesForClusterRole:
