@@ -134,7 +134,8 @@ class Host(Machine):
         assert done.stdout.startswith("{"), f"{self.name}: status: {done.stdout}{done.stderr}"
         report = json.loads(done.stdout)
         self.last_faults = report["faults"]
-        assert done.returncode == (1 if self.last_faults else 7 * bool(report.get("unchecked"))), done
+        expected = 1 if self.last_faults else 7 * bool(report.get("unchecked"))
+        assert done.returncode == expected, done
         return [fault for fault in self.last_faults
                 if kind in (None, fault["kind"]) and about in (None, fault["host"])]
 
