@@ -1,6 +1,7 @@
 /* audit.c - read the policy, and write events. */
 #include "api/kube/serve/audit.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -377,7 +378,8 @@ static bool await_file(const struct kube_audit *audit, struct kube_request *r, u
     http_exchange_on_drain(r->exchange, on_drain, &wait);
     if (!task_await_for(r->task, &wait.is_done, WAIT_STEP_MS)) {
         size_t bytes = TASK_BYTES + arena_used(r->arena);
-        bool has_room = (audit->primary->waiting_bytes += bytes) <= audit->waiting_bytes_max;
+        size_t others_bytes = atomic_fetch_add(&audit->primary->waiting_bytes, bytes);
+        bool has_room = others_bytes + bytes <= audit->waiting_bytes_max;
         while (has_room && !wait.is_done && !wait.is_draining && loop_now_ms(wait.loop) < end_ms &&
                !http_exchange_gone(r->exchange) &&
                task_sleep_unless(r->task, &wait.is_done, WAIT_STEP_MS)) {

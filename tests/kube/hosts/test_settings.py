@@ -512,7 +512,7 @@ class Harmful(Case):
         a.await_heartbeat(w.name)
         self.assertTrue(a.faults())
         w.power_off()
-        a.kube("remove --force w")
+        a.kube("remove w")
         a.up("--unset=audit-policy-file,audit-log-path")
         self.assertTrue(a.get(SECRETS))
 
