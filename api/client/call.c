@@ -498,3 +498,8 @@ void client_hold_max(struct client *c, size_t bytes)
 {
     c->in_bytes_max = bytes;
 }
+
+void client_set_agent(struct client *c, const char *agent)
+{
+    c->agent = agent;
+}

@@ -244,5 +244,7 @@ size_t client_stream_unread(const struct client_stream *s);
 /* Received bytes that all streams together may hold; over it the stream that received last ends
  * with ResourceExhausted. At first there is no such bound. */
 void client_hold_max(struct client *c, size_t bytes);
+/* The user agent of later calls, borrowed until the close. NULL, as at first, stands for Pintle's. */
+void client_set_agent(struct client *c, const char *agent);
 
 #endif

@@ -61,6 +61,7 @@ struct client {
     bool dead; /* the connection failed; nothing moves any more */
     struct err_ctx why_dead;
     bool retries; /* as in client_options */
+    const char *agent; /* see client_set_agent */
     bool said_goaway; /* nghttp2 has ended the session, and ignores all input */
     uint32_t goaway_error;
     bool greeted; /* the server's first frame has come */

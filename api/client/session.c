@@ -367,7 +367,7 @@ enum err client_begin(struct exchange *x, const char *path, const struct client_
     headers[n++] = header(":path", path);
     headers[n++] = lasting_header(":authority", c->authority);
     headers[n++] = lasting_header("content-type", "application/grpc");
-    headers[n++] = lasting_header("user-agent", "pintle/" PINTLE_VERSION);
+    headers[n++] = lasting_header("user-agent", c->agent != NULL ? c->agent : "pintle/" PINTLE_VERSION);
     headers[n++] = lasting_header("te", "trailers");
     if (c->retries) {
         headers[n++] = lasting_header("pintle-retries", "true");

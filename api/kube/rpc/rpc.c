@@ -34,6 +34,7 @@ struct connection {
 struct rpc_channel {
     struct loop *loop;
     char *target; /* owned */
+    const char *agent;
     uint64_t timeout_ms;
     LIST_HEAD(, connection) connections; /* owned; the newest first */
     void (*lost)(void *arg);
@@ -158,6 +159,7 @@ static const char *connect_channel(struct rpc_channel *channel, struct task *tas
         return "cannot start an HTTP/2 session";
     }
     client_hold_max(client, RPC_HELD_BYTES_MAX);
+    client_set_agent(client, channel->agent);
     struct connection *c = xalloc(sizeof(*c));
     *c = (struct connection){.channel = channel,
                              .wire = {.loop = channel->loop, .driven = on_driven}};
@@ -213,6 +215,11 @@ void rpc_channel_destroy(struct rpc_channel **channel)
         free(*channel);
         *channel = NULL;
     }
+}
+
+void rpc_channel_set_agent(struct rpc_channel *channel, const char *agent)
+{
+    channel->agent = agent;
 }
 
 void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg)

@@ -58,6 +58,8 @@ void rpc_channel_stop(struct rpc_channel *channel);
 /* Running calls fail; one to a host must not be connecting. Unless the channel was stopped, the
  * loop has to run. */
 void rpc_channel_destroy(struct rpc_channel **channel);
+/* Before the first call: replace Pintle's user agent. `agent` is borrowed until the channel's end. */
+void rpc_channel_set_agent(struct rpc_channel *channel, const char *agent);
 /* Call `lost` whenever a connection has ended. */
 void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg);
 /* Tell `ended` of each call, with the caller's arena and the monotonic time of its start.

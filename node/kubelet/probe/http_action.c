@@ -4,7 +4,6 @@
 #include <ctype.h>
 
 #include "api/http/fields.h"
-#include "api/kube/schema/release.h"
 #include "base/url_reference.h"
 
 #define HEAD_BYTES_MAX ((size_t)10 << 20) /* of an answer, as in Go's client */
@@ -44,7 +43,7 @@ struct fetch_trail http_action_begin(struct arena *a, const struct val *get, con
     }
     const char *agent = val_get(fields, "User-Agent") != NULL
                             ? val_str(fields, "User-Agent")
-                            : str_printf(a, "kube-%s/" KUBE_VERSION_MINOR, purpose);
+                            : str_printf(a, PROBE_AGENT("%s"), purpose);
     struct bytes lines = {0};
     if (agent[0] != '\0') {
         http_lines_add(&lines, "User-Agent", agent);

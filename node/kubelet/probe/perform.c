@@ -8,6 +8,7 @@
 #include "api/kube/rpc/dial.h"
 #include "api/kube/rpc/rpc.h"
 #include "base/text.h"
+#include "node/kubelet/probe/http_action.h"
 
 static const char *const health_states[] = {"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN",
                                             NULL};
@@ -40,6 +41,7 @@ static const char *probe_grpc(const struct probe_call *call, const char *address
     val_set_str(a, question, "service", val_str(call->request, "grpc.service"));
     struct rpc_channel *channel =
         rpc_channel_create(task_loop(call->task), address, (uint64_t)timeout_s * 1000);
+    rpc_channel_set_agent(channel, PROBE_AGENT("probe"));
     struct rpc_result result = rpc_call_with(channel, call->task, a, &health_check, question,
                                              (struct rpc_options){.cancel = call->canceled});
     rpc_channel_destroy(&channel);

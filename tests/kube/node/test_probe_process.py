@@ -102,7 +102,10 @@ class Probes(node_host.KubeletCase):
         self.restart()
 
     def test_each_kind_of_probe_passes_and_fails(self):
-        def check(request, _):
+        agents = set()
+
+        def check(request, call):
+            agents.add(dict(call.invocation_metadata())["user-agent"])
             return b"\x08\x01" if request == b"\x0a\x02up" else b"\x08\x02"
 
         health = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [
@@ -139,6 +142,20 @@ class Probes(node_host.KubeletCase):
                 self.assertEqual(condition(self.get(name), "Ready"), "False")
             else:
                 self.await_ready(name)
+        self.assertEqual(agents, {"kube-probe/1.37"})
+
+    def test_probes_and_hooks_name_themselves_as_upstreams_do(self):
+        agents = {}
+
+        def answer(request):
+            agents[request.path] = request.headers["User-Agent"]
+            return 200
+
+        port = self.serve(answer)
+        self.start(pod("named", container={
+            "readinessProbe": probe(port, "/probe"),
+            "lifecycle": {"postStart": {"httpGet": {"port": port, "path": "/hook"}}}}))
+        self.assertEqual(agents, {"/probe": "kube-probe/1.37", "/hook": "kube-lifecycle/1.37"})
 
     def test_a_probe_that_ends_it_counts_neither_way_and_keeps_no_other_pod_waiting(self):
         fatal = threading.Event()

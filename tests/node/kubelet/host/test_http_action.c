@@ -6,12 +6,11 @@
 
 #include <cmocka.h>
 
-#include "api/kube/schema/release.h"
 #include "base/url_reference.h"
 #include "node/kubelet/probe/http_action.h"
 #include "tests/node/kubelet/host/scratch.h"
 
-#define AGENT "User-Agent: kube-probe/" KUBE_VERSION_MINOR "|"
+#define AGENT "User-Agent: kube-probe/1.37|"
 #define ACCEPT "Accept: */*|"
 #define CLOSE "Connection: close|"
 
