@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/schema/release.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/records.h"
@@ -12,6 +13,12 @@
 #define TOKEN_FILE_AGE_MS 60000u /* the kubelet replaces a pod's token long before it expires */
 #define TLS_FILES_AGE_MS 1000u
 #define SCRATCH_BYTES 2048u
+/* What follows a program's name in client-go's user agent. Rules for audit events match on it. */
+#ifdef __aarch64__
+#define AGENT_SUFFIX "/" KUBE_VERSION " (linux/arm64) kubernetes/unknown"
+#else
+#define AGENT_SUFFIX "/" KUBE_VERSION " (linux/amd64) kubernetes/unknown"
+#endif
 
 static enum err read_token(struct kube_client *client, struct err_ctx *ec)
 {
@@ -109,7 +116,8 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
     }
     struct bytes lines = {0};
     bytes_add_str(&lines, str_or(client->headers, ""));
-    http_lines_add(&lines, "User-Agent", str_or(call->agent, client->agent));
+    http_lines_add(&lines, "User-Agent",
+                   str_printf(a, "%s" AGENT_SUFFIX, str_or(call->agent, client->agent)));
     http_lines_add(&lines, "Accept", str_or(call->accept, "application/json"));
     if (call->body.len > 0) {
         http_lines_add(&lines, "Content-Type", str_or(call->content_type, "application/json"));

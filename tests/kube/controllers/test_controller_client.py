@@ -205,6 +205,15 @@ class Watches(Case):
             self.assertEqual([requests.get(timeout=PATIENCE_S) for _ in script],
                              [step[0] for step in script])
 
+    def test_it_names_itself_as_client_go_does(self):
+        agents = queue.Queue()
+        with MockServer() as server:
+            server.respond = lambda call: (agents.put(call.headers["User-Agent"]),
+                                           call.reply(status=503))
+            self.start(ALONE, f"--master=http://127.0.0.1:{server.port}")
+            self.assertRegex(agents.get(timeout=PATIENCE_S), (
+                r"^kube-controller-manager/v1\.37\.\d+ \(linux/a(md|rm)64\) kubernetes/\w+$"))
+
     def test_health_is_open_and_metrics_need_permission(self):
         port = free_port()
         self.assert_works(self.start(f"--secure-port={port}"))
