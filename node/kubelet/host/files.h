@@ -47,9 +47,11 @@ struct disk_stats {
 };
 /* After a failure, *out has what the walk could reach. */
 MUST_CHECK const char *host_tree_usage(struct arena *a, const char *path, struct host_usage *out);
-/* Give a tree to a group, as fsGroup asks. */
+/* Give a tree to a group, as fsGroup asks. After a failure the top directory lacks the setgid bit,
+ * so that OnRootMismatch does not take the tree for done. *may_retry is always set: it is true
+ * after any failure, unless the file system has refused every entry, so that a retry is of no use. */
 MUST_CHECK const char *host_share_tree(struct arena *a, const char *path, gid_t group,
-                                       bool read_only);
+                                       bool read_only, bool *may_retry);
 
 /* Run `work` on another thread, and suspend until it has returned. */
 void host_offload(struct task *task, void (*work)(void *arg), void *arg);

@@ -50,6 +50,7 @@ struct walk {
     struct host_usage usage; /* measuring */
     gid_t group;             /* sharing */
     mode_t bits;
+    bool has_shared; /* at least one entry */
 };
 
 static void note_error(struct walk *w)
@@ -233,13 +234,22 @@ static bool share_entry(struct walk *w, const struct entry *e)
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", e->fd);
     mode_t mode = e->status.st_mode;
     mode |= w->bits | (S_ISDIR(mode) ? S_ISGID | S_IXUSR | S_IXGRP : 0u);
-    return fchownat(e->fd, "", (uid_t)-1, w->group, AT_EMPTY_PATH) == 0 &&
-           (S_ISLNK(mode) || chmod(path, mode & ALLPERMS) == 0);
+    if (e->parent == AT_FDCWD && w->error != 0) {
+        mode &= ~(mode_t)S_ISGID;
+    }
+    bool is_shared = fchownat(e->fd, "", (uid_t)-1, w->group, AT_EMPTY_PATH) == 0 &&
+                     (S_ISLNK(mode) || chmod(path, mode & ALLPERMS) == 0);
+    w->has_shared = w->has_shared || is_shared;
+    return is_shared;
 }
 
-const char *host_share_tree(struct arena *a, const char *path, gid_t group, bool read_only)
+const char *host_share_tree(struct arena *a, const char *path, gid_t group, bool read_only,
+                            bool *may_retry)
 {
     struct walk w = {.visit = share_entry, .group = group, .bits = read_only ? 0440 : 0660};
     walk(&w, path);
+    bool is_refusal = w.error == EPERM || w.error == EACCES || w.error == EROFS ||
+                      w.error == ENOTSUP || w.error == EINVAL;
+    *may_retry = w.error != 0 && (w.has_shared || !is_refusal);
     return error_of(a, &w, "apply fsGroup to", path);
 }

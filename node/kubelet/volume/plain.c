@@ -13,6 +13,7 @@
 
 #define OPTIONS_ANNOTATION "volume.beta.kubernetes.io/mount-options" /* replaces the field */
 #define SHARED_BITS (S_ISGID | 0770u) /* of a top directory that fsGroup has been applied to */
+#define SHARE_PATIENCE_MS 60000u      /* for a walk that fails partway; over: the pod starts */
 
 static const struct {
     const char *type, *noun;
@@ -27,6 +28,7 @@ static const struct {
 struct path_work {
     const struct volume_job *job;
     bool is_device;
+    bool may_retry; /* as in host_share_tree */
     const char *error;
 };
 
@@ -324,12 +326,15 @@ static void share(void *arg)
     if (!val_str_is(job->pod, "spec.securityContext.fsGroupChangePolicy", "OnRootMismatch") ||
         stat(job->path, &top) != 0 || top.st_gid != job->group ||
         (top.st_mode & SHARED_BITS) != SHARED_BITS) {
-        s->error = host_share_tree(job->arena, job->path, (gid_t)job->group, false);
+        s->error = host_share_tree(job->arena, job->path, (gid_t)job->group, false, &s->may_retry);
     }
 }
 
 /* A marker keeps a restarted kubelet from changing modes under a running database. It counts
- * until the next boot, after which a driver may hand out a new volume. */
+ * until the next boot, after which a driver may hand out a new volume.
+ *
+ * A walk that has failed partway is repeated before the pod starts. The pod does not wait
+ * forever, because upstream starts it even if a file is immutable. */
 const char *volume_share(struct volume_job *job)
 {
     struct arena *a = job->arena;
@@ -343,6 +348,13 @@ const char *volume_share(struct volume_job *job)
     }
     struct path_work s = {.job = job};
     host_offload(job->task, share, &s);
+    uint64_t now_ms = loop_now_ms(job->kubelet->loop);
+    if (s.may_retry && job->state->share_until_ms == 0) {
+        job->state->share_until_ms = now_ms + SHARE_PATIENCE_MS;
+    }
+    if (s.may_retry && now_ms < job->state->share_until_ms) {
+        return s.error;
+    }
     if (s.error != NULL) { /* many file servers refuse root, and the pod may have access anyway */
         pod_event(job->kubelet, job->pod, NULL, "Warning", "VolumePermissionChangeFailed", "%s",
                   s.error);

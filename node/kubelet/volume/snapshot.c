@@ -78,7 +78,7 @@ static const char *replace(struct arena *a, const char *directory, const struct 
     }
     const char *error = fill(a, fresh, files);
     if (error == NULL && group >= 0) {
-        error = host_share_tree(a, fresh, (gid_t)group, true);
+        error = host_share_tree(a, fresh, (gid_t)group, true, &(bool){false});
     }
     const char *link = path_join(a, directory, "..data_tmp");
     (void)unlink(link); /* usually absent */

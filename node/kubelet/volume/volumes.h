@@ -29,6 +29,7 @@ struct volume_state {
     int64_t group;                           /* that its users have to be in; negative: none */
     int64_t bytes;                           /* of a CSI volume, as this node has it; 0: unknown */
     int64_t due_us;                          /* until then setting it up again is needless */
+    uint64_t share_until_ms;                 /* see volume_share; 0: no walk has failed partway */
     uint64_t content_hash;                   /* of a projection's files on the disk; 0: unknown */
     struct volume_token *tokens;             /* see token.c */
     struct volume_certificate *certificates; /* see pod_certificate.c */

@@ -186,6 +186,29 @@ class Volumes(KubeletCase):
         self.start(pod("reader", volumes=volumes, securityContext={"fsGroup": 3000}))
         self.await_event("reader", "apply fsGroup")
 
+    def create_on_an_immutable_file(self, name):
+        """Returns that file."""
+        data = self.folder()
+        run("chattr", "+i", f"{data}/precious")
+        self.addCleanup(run, "chattr", "-i", f"{data}/precious")
+        self.create(pod(name, volumes={"v": self.local_claim(name, data)}, securityContext={
+            "fsGroup": 3000, "fsGroupChangePolicy": "OnRootMismatch"}))
+        self.await_event(name, "apply fsGroup")
+        return f"{data}/precious"
+
+    def test_a_group_that_failed_at_one_file_is_applied_again_before_the_pod_starts(self):
+        file = self.create_on_an_immutable_file("patient")
+        run("chattr", "-i", file)
+        self.await_ready("patient")
+        self.assertEqual(os.stat(file).st_gid, 3000)
+
+    @unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
+    def test_a_pod_starts_in_the_end_beside_a_file_that_refuses_its_group(self):
+        file = self.create_on_an_immutable_file("resigned")
+        wait_for(lambda: self.get("resigned")["status"]["phase"] == "Running", "the start", 180)
+        top = os.stat(os.path.dirname(file))
+        self.assertEqual((top.st_gid, top.st_mode & 0o7777), (3000, 0o770))
+
     def threads(self):
         return len(os.listdir(f"/proc/{self.kubelet.popen.pid}/task"))
 

@@ -126,7 +126,7 @@ static void a_walk_follows_no_link(void **state)
     put_file(a, "tree/file", "");
     assert_false(symlink("../other", "tree/folder") || symlink("../other/file", "tree/link"));
     assert_int_equal(count_files(a, "tree"), 4);
-    assert_null(host_share_tree(a, "tree", getgid(), false));
+    assert_null(host_share_tree(a, "tree", getgid(), false, &(bool){false}));
     assert_null(host_remove_tree(a, "tree"));
     assert_string_equal(listing(a), "[\"other\"]");
     struct stat other;
@@ -164,7 +164,7 @@ static void a_walk_reaches_any_depth_with_few_descriptors(void **state)
     int deepest = make_deep_tree(n_levels);
     rlim_t former = limit_descriptors(100);
     assert_int_equal(count_files(a, "tree"), 1 + 3 * n_levels);
-    assert_null(host_share_tree(a, "tree", getgid(), false));
+    assert_null(host_share_tree(a, "tree", getgid(), false, &(bool){false}));
     struct stat status;
     assert_int_equal(fstat(deepest, &status), 0);
     assert_int_equal(status.st_mode & S_IRWXG, S_IRWXG);
@@ -181,13 +181,34 @@ static void a_walk_that_is_cut_short_fails_for_each_caller(void **state)
     file_close(make_deep_tree(40));
     rlim_t former = limit_descriptors(30);
     const char *const faults[] = {host_tree_usage(a, "tree", &usage), host_check_removal(a, "tree"),
-                                  host_share_tree(a, "tree", getgid(), false),
+                                  host_share_tree(a, "tree", getgid(), false, &(bool){false}),
                                   host_remove_tree(a, "tree")};
     limit_descriptors(former);
     for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
         assert_non_null(strstr(str_or(faults[i], ""), "many open files"));
     }
     assert_in_range(usage.inodes, 1, 3 * 40);
+}
+
+static void the_top_has_the_setgid_bit_only_after_a_whole_walk(void **state)
+{
+    struct arena *a = *state;
+    bool may_retry = false;
+    struct stat top;
+    file_close(make_deep_tree(40));
+    assert_int_equal(chmod("tree", S_ISGID | 0700), 0); /* as after another group */
+    rlim_t former = limit_descriptors(30);
+    const char *fault = host_share_tree(a, "tree", getgid(), false, &may_retry);
+    limit_descriptors(former);
+    assert_non_null(fault);
+    assert_true(may_retry);
+    assert_int_equal(stat("tree", &top), 0);
+    assert_int_equal(top.st_mode & ALLPERMS, 0770);
+
+    assert_null(host_share_tree(a, "tree", getgid(), false, &may_retry));
+    assert_false(may_retry);
+    assert_int_equal(stat("tree", &top), 0);
+    assert_int_equal(top.st_mode & ALLPERMS, S_ISGID | 0770);
 }
 
 /* A walk that enters this directory in one place may find it in the other when it leaves. */
@@ -294,6 +315,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_walk_reaches_any_depth_with_few_descriptors, scratch_open,
                                         scratch_close),
         cmocka_unit_test_setup_teardown(a_walk_that_is_cut_short_fails_for_each_caller,
+                                        scratch_open, scratch_close),
+        cmocka_unit_test_setup_teardown(the_top_has_the_setgid_bit_only_after_a_whole_walk,
                                         scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(a_walk_notices_that_a_deep_directory_has_moved,
                                         scratch_open, scratch_close),
