@@ -11,7 +11,7 @@ struct val *interface_addresses(struct arena *a, const char *name)
     struct val *list = val_new_list(a);
     struct ifaddrs *all = NULL;
     if (getifaddrs(&all) != 0) {
-        return list;
+        return NULL;
     }
     for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
         int family = i->ifa_addr != NULL ? i->ifa_addr->sa_family : AF_UNSPEC;

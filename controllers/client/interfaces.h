@@ -12,7 +12,10 @@
 #include "api/kube/object/val.h"
 #include "base/ip.h"
 
-/* A list of strings: the addresses of one interface, or with NULL all but the loopback ones. */
+#define INTERFACES_UNKNOWN "cannot list this host's addresses"
+
+/* A list of strings: the addresses of one interface, or with NULL all but the loopback ones.
+ * Returns NULL if the kernel cannot be asked, as when the process has no descriptor left. */
 struct val *interface_addresses(struct arena *a, const char *name);
 /* The address of an AF_INET or AF_INET6 socket. A mapped IPv4 address counts as IPv4. */
 struct ip ip_of_socket_address(const struct sockaddr *address);

@@ -109,7 +109,8 @@ void dns_custom_check_upstream(struct dns_setup *s, const struct directive *d,
         return;
     }
     const char *address = ip_text(s->arena, &peer->ip);
-    bool is_near = ip_is_link_local(&peer->ip) || val_contains(custom->host_addresses, address);
+    bool is_near = ip_is_link_local(&peer->ip) || custom->host_addresses == NULL ||
+                   val_contains(custom->host_addresses, address);
     if (ip_is_loopback(&peer->ip) || ip_is_unspecified(&peer->ip) ||
         str_in(address, custom->addresses) ||
         (is_near && peer->port != PLAIN_PORT && peer->port != TLS_PORT)) {

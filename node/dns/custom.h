@@ -20,11 +20,12 @@ struct dns_setup;
 struct dns_config;
 
 struct dns_custom {
-    const struct val *files;          /* a map from names to texts; may be NULL */
-    const char *resolv_conf;          /* the real path of DNS_CUSTOM_RESOLV_CONF; may be NULL */
-    const char *const *addresses;     /* of every block */
-    const struct val *host_addresses; /* a list; upstreams there must be on a port of DNS */
-    const char *domain;               /* the cluster's, whose names have to stay */
+    const struct val *files;      /* a map from names to texts; may be NULL */
+    const char *resolv_conf;      /* the real path of DNS_CUSTOM_RESOLV_CONF; may be NULL */
+    const char *const *addresses; /* of every block */
+    /* A list; upstreams there must be on a port of DNS. If it is NULL, all of them must. */
+    const struct val *host_addresses;
+    const char *domain; /* the cluster's, whose names have to stay */
     /* A map from the names of Nodes to lists of addresses, or a null until they are known. NULL:
      * they are not served. The caller may replace it at any time. */
     const struct val *nodes;

@@ -115,11 +115,12 @@ static void serve_check(void *check, struct http_exchange *x, const struct http_
     answer_check(check, x, service_proxy_family_of(x));
 }
 
-/* A health check is served wherever node ports are. `own` lists the host's addresses. */
+/* A health check is served wherever node ports are. `own` lists the host's addresses. Returns NULL
+ * if they are needed, and `own` is NULL. */
 static const char *const *check_addresses(const struct svc_model *m, struct arena *a,
                                           const struct val *own, unsigned port)
 {
-    const char **addresses = xarena_calloc(a, own->len + 2, sizeof(*addresses));
+    const char **addresses = xarena_calloc(a, val_count(own, "") + 2, sizeof(*addresses));
     size_t n = 0;
     bool everywhere = true;
     for (size_t family = 0; family < m->n_families; family++) {
@@ -136,7 +137,7 @@ static const char *const *check_addresses(const struct svc_model *m, struct aren
         addresses[0] = str_printf(a, ":%u", port);
         addresses[1] = NULL;
     }
-    return addresses;
+    return everywhere || own != NULL ? addresses : NULL;
 }
 
 static void report_failure(struct health_check *check, const char *error)
@@ -156,8 +157,10 @@ static void open_check(struct service_proxy *proxy, struct health_check *check)
     const char *const *addresses =
         check_addresses(&proxy->model, a, interface_addresses(a, NULL), check->number);
     struct http_handler handler = {serve_check, check};
-    if (addresses[0] != NULL &&
-        plain_port_open(proxy->loop, addresses, handler, &check->port, &ec) != OK) {
+    if (addresses == NULL) {
+        report_failure(check, INTERFACES_UNKNOWN);
+    } else if (addresses[0] != NULL &&
+               plain_port_open(proxy->loop, addresses, handler, &check->port, &ec) != OK) {
         report_failure(check, ec.text);
     }
     arena_destroy(&a);
@@ -253,7 +256,13 @@ static void list_checks(const struct service_proxy *proxy, struct http_exchange 
     struct val *list = val_new_map(a);
     const struct val *own = proxy->health_checks.n > 0 ? interface_addresses(a, NULL) : NULL;
     DICT_EACH_VALUE (const struct health_check, check, &proxy->health_checks) {
-        STRINGS_EACH (address, check_addresses(&proxy->model, a, own, check->number)) {
+        const char *const *addresses = check_addresses(&proxy->model, a, own, check->number);
+        if (addresses == NULL) { /* the other process then leaves its ports as they are */
+            plain_port_text(x, 503, INTERFACES_UNKNOWN "\n");
+            arena_destroy(&a);
+            return;
+        }
+        STRINGS_EACH (address, addresses) {
             val_add(list, *address, val_new_int(a, check->number));
         }
     }

@@ -101,8 +101,9 @@ enum err svc_conntrack_clear(struct task *task, const struct ruleset *rules, siz
                       .family = svc_families[family].nft,
                       .scratch = xarena_create(SCRATCH_BYTES),
                       .own_addresses = interface_addresses(a, NULL)};
-    enum err e =
-        conntrack_delete(task, family == 0 ? AF_INET : AF_INET6, is_stale, &s, n_deleted, ec);
+    enum err e = s.own_addresses == NULL ? err_set(ec, ERR_IO, INTERFACES_UNKNOWN)
+                                         : conntrack_delete(task, family == 0 ? AF_INET : AF_INET6,
+                                                            is_stale, &s, n_deleted, ec);
     arena_destroy(&s.scratch);
     arena_destroy(&a);
     return e;

@@ -43,7 +43,9 @@ static struct val *addresses_of(struct dns_setup *s, const struct directive *d)
             continue;
         }
         const struct val *found = interface_addresses(s->arena, d->words[i]);
-        if (found->len == 0) {
+        if (found == NULL) {
+            dns_setup_fail(s, d, INTERFACES_UNKNOWN);
+        } else if (found->len == 0) {
             dns_setup_fail(s, d, "\"%s\" is no IP address and no interface with one", d->words[i]);
         }
         VAL_EACH (address, found) {

@@ -256,7 +256,7 @@ static bool connection_source(int fd, struct ip *out)
 void host_end_stranded_connections(struct arena *a)
 {
     const struct val *present = interface_addresses(a, NULL);
-    VAL_EACH (name, present->len > 0 ? host_list(a, "/proc/self/fd") : NULL) {
+    VAL_EACH (name, val_count(present, "") > 0 ? host_list(a, "/proc/self/fd") : NULL) {
         int64_t fd = 0;
         struct ip ip;
         if (str_to_int(name->string, &fd) && connection_source((int)fd, &ip) &&

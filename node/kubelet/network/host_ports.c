@@ -121,6 +121,9 @@ static const char *end_flows(const struct host_ports *h, struct port_rules after
                              struct arena *a)
 {
     const struct val *addresses = interface_addresses(a, NULL);
+    if (addresses == NULL) {
+        return INTERFACES_UNKNOWN;
+    }
     struct flow_change change = {.before = h->rules,
                                  .after = after,
                                  .own = xarena_calloc(a, addresses->len + 1, sizeof(struct ip)),

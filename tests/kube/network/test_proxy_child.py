@@ -9,6 +9,7 @@ import resource
 import select
 import socket
 import struct
+import subprocess
 
 from hosts.test_privileges import Case, pid_at
 from network.test_reserved_ports import DUAL_STACK, STRANGER6, expose
@@ -22,6 +23,17 @@ LOCAL = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 LOCALHOST = "127.0.0.1"
 CONNECTIONS_MAX = 1024
+# getifaddrs fails while /run/refusals exists, and adds a byte to that file each time.
+FAILING_GETIFADDRS = """#include <dlfcn.h>
+#include <fcntl.h>
+#include <unistd.h>
+int getifaddrs(void *out) {
+    int fd = open("/run/refusals", O_WRONLY | O_APPEND);
+    if (fd < 0) return ((int (*)(void *))dlsym(RTLD_NEXT, "getifaddrs"))(out);
+    write(fd, "x", 1);
+    close(fd);
+    return -1;
+}"""
 
 
 def listen(host, address, port):
@@ -78,6 +90,22 @@ class HealthChecks(Case):
             event, = wait_for(lambda: a.get(path)["items"])
             self.assertIn("30999: bind: address already in use", event["message"])
         self.await_check(a.address, 30999, 1)
+
+    def test_a_port_stays_open_while_the_addresses_cannot_be_listed(self):
+        a = self.host("a", pods=True)
+        command = f"cc -D_GNU_SOURCE -shared -fPIC -xc - -o {a.root}/usr/local/failing.so"
+        subprocess.run(command.split(), input=FAILING_GETIFADDRS, text=True, check=True)
+        a.sh("echo /usr/local/failing.so >/etc/ld.so.preload")
+        a.up(f"--node-flag=--nodeport-addresses={a.address}/32")
+        expose(a, "web", 80, healthCheckNodePort=30999, **LOCAL)
+        self.await_check(a.address, 30999, 0)
+        a.sh("touch /run/refusals")
+
+        def has_outlasted_some_polls():
+            self.assertEqual(check(a.address, 30999)[:2], (503, "0"))
+            return len(a.sh("cat /run/refusals")) > 4
+
+        wait_for(has_outlasted_some_polls)
 
 
 def reset(stream):
