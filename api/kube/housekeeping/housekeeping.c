@@ -19,6 +19,8 @@
 #define HOUR 3600000u
 #define RETRY_FIRST_MS 10u /* doubles with each failure */
 #define RETRY_MAX_MS 5000u
+#define WITHDRAWAL_MS 5000u /* of retries at a stop; over: the master lease is left to expire */
+#define WITHDRAWAL_PAUSE_MS 250u
 
 struct periodic_task {
     const char *name;
@@ -118,6 +120,20 @@ static bool run_pass(struct runner *runner)
     return succeeded;
 }
 
+/* The time counts from the first attempt, so a store without a quorum delays the stop by only one
+ * timeout. */
+static void finish_withdrawal(struct runner *runner)
+{
+    struct housekeeping_memory *memory = &runner->housekeeping->memory;
+    struct loop *loop = task_loop(runner->task);
+    memory->withdrawn = true;
+    while ((memory->withdrawal_began_ms == 0 ||
+            loop_now_ms(loop) < memory->withdrawal_began_ms + WITHDRAWAL_MS) &&
+           !run_pass(runner)) {
+        (void)task_await_for(runner->task, &runner->due, WITHDRAWAL_PAUSE_MS);
+    }
+}
+
 static void start_runners(struct kube_housekeeping *housekeeping);
 
 static void run_periodic(struct task *task, void *arg)
@@ -133,8 +149,7 @@ static void run_periodic(struct task *task, void *arg)
         retry_ms = succeeded ? RETRY_FIRST_MS : back_off_next(retry_ms, 0, RETRY_MAX_MS);
     }
     if (runner->periodic->run == housekeeping_endpoints) {
-        runner->housekeeping->memory.withdrawn = true;
-        (void)run_pass(runner); /* after a failure the lease expires by itself */
+        finish_withdrawal(runner);
     }
     runner->task = NULL;
 }

@@ -17,9 +17,10 @@
 /* What periodic tasks remember between passes. */
 struct housekeeping_memory {
     char holder_uid[KUBE_UID_BYTES]; /* of the identity lease */
-    bool announced;                  /* the store may have this server's master lease */
+    bool announced;                  /* the store or the endpoints may still name this server */
     int64_t master_lease;            /* of that key; 0: not known */
     bool withdrawn;                  /* shutdown has begun */
+    uint64_t withdrawal_began_ms;    /* the first attempt to delete that key; 0: none yet */
     struct compaction {
         int64_t version;  /* of compact_rev_key, at the last pass */
         int64_t revision; /* of the store, at the last pass */

@@ -160,9 +160,11 @@ static struct kube_status *announce(const struct housekeeping_pass *pass, const 
         store_grant(store, MASTER_LEASE_TTL_S, housekeeping_store_begin(r, &wait));
         failure = housekeeping_store_await(r, &wait);
         op.lease = pass->memory->master_lease = wait.call.lease;
+    } else if (pass->memory->withdrawal_began_ms == 0) {
+        pass->memory->withdrawal_began_ms = loop_now_ms(task_loop(r->task));
     }
     if (failure == NULL) {
-        pass->memory->announced = op.action == STORE_PUT;
+        pass->memory->announced = true;
         store_txn(store, &op, 1, housekeeping_store_begin(r, &wait));
         failure = housekeeping_store_await(r, &wait);
     }
@@ -275,8 +277,8 @@ struct kube_status *housekeeping_endpoints(const struct housekeeping_pass *pass)
     /* Endpoints cannot hold an address that means something else inside a pod. */
     bool reachable = ip_parse(slice_str(pass->r->server->settings.advertise_address), &own) &&
                      !ip_is_loopback(&own) && !ip_is_unspecified(&own) && !ip_is_link_local(&own);
-    bool gone = pass->memory->withdrawn && !pass->memory->announced;
-    if (!pass->config->endpoints || !reachable || gone) {
+    bool withdraws = pass->memory->withdrawn;
+    if (!pass->config->endpoints || !reachable || (withdraws && !pass->memory->announced)) {
         return NULL;
     }
     struct val *addresses = val_new_list(a);
@@ -285,5 +287,11 @@ struct kube_status *housekeeping_endpoints(const struct housekeeping_pass *pass)
     if (failure == NULL) {
         failure = list_servers(pass, &own, addresses);
     }
-    return failure != NULL ? failure : publish(pass, ip_family(&own), addresses);
+    if (failure == NULL) {
+        failure = publish(pass, ip_family(&own), addresses);
+    }
+    if (failure == NULL && withdraws) {
+        pass->memory->announced = false;
+    }
+    return failure;
 }

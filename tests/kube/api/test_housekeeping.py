@@ -87,6 +87,31 @@ class Upkeep(unittest.TestCase):
             second.stop()
             self.assertNotIn("subsets", api.ok("GET", "/api/v1/endpoints")["items"][0])
 
+    def test_a_refused_withdrawal_from_the_endpoints_is_repeated(self):
+        path = "/api/v1/namespaces/default/endpoints/kubernetes"
+        group = "/apis/admissionregistration.k8s.io/v1"
+        rule = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["endpoints"],
+                "operations": ["UPDATE"]}
+        with Plane() as plane:
+            api = plane.api  # on a loopback address, so it leaves the endpoints alone
+            api.ok("POST", f"{group}/validatingadmissionpolicies", {
+                "metadata": {"name": "stay"},
+                "spec": {"matchConstraints": {"resourceRules": [rule]}, "validations": [
+                    {"expression": "has(object.subsets)", "message": "nobody leaves"}]}})
+            api.ok("POST", f"{group}/validatingadmissionpolicybindings", {
+                "metadata": {"name": "stay"},
+                "spec": {"policyName": "stay", "validationActions": ["Deny"]}})
+            server, _ = plane.start_apiserver(["--advertise-address=192.0.2.1",
+                                               "--shutdown-delay-duration=1h"])
+            try:
+                wait_for(lambda: "subsets" in api.call("GET", path)[1], "the address")
+                server.popen.terminate()
+                wait_for(lambda: "nobody leaves" in server.log(), "the refusal")
+                api.ok("DELETE", f"{group}/validatingadmissionpolicybindings/stay")
+                wait_for(lambda: "subsets" not in api.ok("GET", path), "the withdrawal")
+            finally:
+                server.kill()
+
     def test_history_is_compacted_and_flow_status_follows(self):
         def dangling():
             status = api.ok("GET", f"{FLOW}/flowschemas/mine")["status"]
