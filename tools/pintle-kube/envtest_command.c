@@ -64,6 +64,11 @@ static void host(struct program *p)
     ASSERT(setenv(API_LOOPS_VARIABLE, "1", 0) == 0);
     /* If this stayed set, the tests would run against the user's own cluster. */
     ASSERT(unsetenv("USE_EXISTING_CLUSTER") == 0);
+    /* `go test` would print results that it has cached with another server. The key of that cache
+     * includes GODEBUG, in which Go ignores unknown settings. The directory's name is random. */
+    const char *debug =
+        str_printf(a, "pintle=%s,%s", strrchr(assets, '/') + 1, str_or(getenv("GODEBUG"), ""));
+    ASSERT(setenv("GODEBUG", debug, 1) == 0);
     keeper_exec(a, p->flags->args, p->flags->n_args);
 }
 

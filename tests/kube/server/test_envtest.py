@@ -26,6 +26,12 @@ class Command(sandboxes.TestCase):
         self.assertIn("--etcd-servers", self.output("$TEST_ASSET_KUBE_APISERVER --help"))
         self.assertIn("--unsafe-no-fsync", self.output("$TEST_ASSET_ETCD --help 2>&1"))
 
+    def test_each_run_has_another_key_in_the_cache_of_go_test(self):
+        self.env["GODEBUG"] = "madvdontneed=1"
+        first, second = (self.output("echo $GODEBUG") for _ in range(2))
+        self.assertRegex(first, r"^pintle=[\w.-]+,madvdontneed=1$")
+        self.assertNotEqual(first, second)
+
     def test_the_store_serves_and_does_not_outlive_a_killed_run(self):
         url = f"http://127.0.0.1:{free_port()}"
         process = self.start(*ENVTEST, "--", "sh", "-c", (
