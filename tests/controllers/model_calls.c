@@ -156,7 +156,7 @@ static struct kube_status *resolve_patch(struct call *c, const struct val *old)
     }
     const struct val *patch = c->body;
     c->body = val_clone(c->arena, old);
-    if (str_eq(c->content_type, ACTION_STRATEGIC_PATCH)) {
+    if (str_eq(c->content_type, "application/strategic-merge-patch+json")) {
         return kube_patch_strategic(c->arena, c->resource->type, c->body, patch);
     }
     if (val_is(patch, VAL_LIST)) {

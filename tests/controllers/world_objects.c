@@ -33,7 +33,7 @@ static struct call call_of(struct world *w, const char *method, const char *path
 {
     struct call c = {.model = &w->model, .arena = w->arena, .method = method, .body = body};
     c.namespace = c.name = c.subresource = c.labels = "";
-    c.content_type = ACTION_STRATEGIC_PATCH;
+    c.content_type = "application/strategic-merge-patch+json";
     c.is_fixture = true;
     const char **parts = str_split(w->arena, path, '/');
     c.resource = world_resource(*parts++);

@@ -129,7 +129,7 @@ static void a_file_hashes_as_its_store(void **state)
         assert_int_equal(st.revision, live);
         assert_int_equal(st.bytes, file.len);
         assert_int_equal(st.n_keys, live_keys(f.e));
-        assert_string_equal(st.version, ENGINE_STORAGE_VERSION);
+        assert_string_equal(st.version, "3.7.0");
         bytes_deinit(&file);
         fixture_deinit(&f);
     }

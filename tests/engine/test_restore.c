@@ -45,14 +45,14 @@ static const struct {
     {BUCKET_PINTLE, BYTES(ROW_INSTALLED), BYTES(NUMBER("\1")), "installed: 8 bytes"},
     {BUCKET_PINTLE, BYTES(ROW_WITNESS), BYTES(NUMBER("\1")), "witness: 8 bytes"},
     {BUCKET_PINTLE, BYTES(ROW_HISTORY), BYTES(NUMBER("\1")), "history: 8 bytes"},
-    {BUCKET_META, BYTES(ROW_TERM), BYTES(""), "term: 0 bytes"},
-    {BUCKET_META, BYTES(ROW_CONSISTENT_INDEX), BYTES("1"), "index: 1 bytes"},
-    {BUCKET_META, BYTES(ROW_FINISHED_COMPACT), BYTES("1"), "not a revision"},
-    {BUCKET_META, BYTES(ROW_SCHEDULED_COMPACT), BYTES("1"), "not a revision"},
-    {BUCKET_META, BYTES(ROW_SCHEDULED_COMPACT), BYTES(REVISION("\2")), NULL},
-    {BUCKET_META, BYTES(ROW_SCHEDULED_COMPACT), BYTES(REVISION("\3")), "compacted to 3"},
-    {BUCKET_META, BYTES(ROW_CONF_STATE), BYTES("{\"voters\":[-1]}"), "confState"},
-    {BUCKET_META, BYTES(ROW_CONF_STATE), BYTES("{\"later\":[-1]}"), NULL},
+    {BUCKET_META, BYTES("term"), BYTES(""), "term: 0 bytes"},
+    {BUCKET_META, BYTES("consistent_index"), BYTES("1"), "index: 1 bytes"},
+    {BUCKET_META, BYTES("finishedCompactRev"), BYTES("1"), "not a revision"},
+    {BUCKET_META, BYTES("scheduledCompactRev"), BYTES("1"), "not a revision"},
+    {BUCKET_META, BYTES("scheduledCompactRev"), BYTES(REVISION("\2")), NULL},
+    {BUCKET_META, BYTES("scheduledCompactRev"), BYTES(REVISION("\3")), "compacted to 3"},
+    {BUCKET_META, BYTES("confState"), BYTES("{\"voters\":[-1]}"), "confState"},
+    {BUCKET_META, BYTES("confState"), BYTES("{\"later\":[-1]}"), NULL},
     {BUCKET_LEASE, BYTES(NUMBER("\1")), BYTES("\x08\1\x10\5\x20\7"), NULL},
     {BUCKET_LEASE, BYTES(NUMBER("\1")), BYTES("\x08\2\x10\5"), "bucket lease"},
     {BUCKET_LEASE, BYTES(NUMBER("\1")), BYTES("\x08\1\x10"), "bucket lease"},
@@ -64,12 +64,12 @@ static const struct {
     {BUCKET_MEMBERS, BYTES("g"), BYTES("{}"), "bucket members"},
     {BUCKET_MEMBERS, BYTES("1"), BYTES("{"), "bucket members"},
     {BUCKET_MEMBERS_REMOVED, BYTES(":"), BYTES("removed"), "bucket members_removed"},
-    {BUCKET_CLUSTER, BYTES(ROW_CLUSTER_VERSION), BYTES("3.9.01234567890"), NULL},
-    {BUCKET_CLUSTER, BYTES(ROW_CLUSTER_VERSION), BYTES("3.9.012345678901"), "bucket cluster"},
-    {BUCKET_CLUSTER, BYTES(ROW_CLUSTER_VERSION), BYTES("3.7.x"), "bucket cluster"},
-    {BUCKET_CLUSTER, BYTES(ROW_CLUSTER_VERSION), BYTES("3.7."), "bucket cluster"},
-    {BUCKET_CLUSTER, BYTES(ROW_DOWNGRADE), BYTES("{\"enabled\":1}"), "bucket cluster"},
-    {BUCKET_CLUSTER, BYTES(ROW_DOWNGRADE),
+    {BUCKET_CLUSTER, BYTES("clusterVersion"), BYTES("3.9.01234567890"), NULL},
+    {BUCKET_CLUSTER, BYTES("clusterVersion"), BYTES("3.9.012345678901"), "bucket cluster"},
+    {BUCKET_CLUSTER, BYTES("clusterVersion"), BYTES("3.7.x"), "bucket cluster"},
+    {BUCKET_CLUSTER, BYTES("clusterVersion"), BYTES("3.7."), "bucket cluster"},
+    {BUCKET_CLUSTER, BYTES("downgrade"), BYTES("{\"enabled\":1}"), "bucket cluster"},
+    {BUCKET_CLUSTER, BYTES("downgrade"),
      BYTES("{\"enabled\":true,\"target-version\":\"3.9.012345678901\"}"), NULL},
     {BUCKET_AUTH, BYTES("authEnabled"), BYTES("\2"), "bucket auth"},
     {BUCKET_AUTH, BYTES("authRevision"), BYTES("\2"), "bucket auth"},
@@ -325,10 +325,10 @@ static void a_snapshot_can_be_read_again(void **state)
         assert_int_equal(engine_snapshot_seek(s, 1), 0);
     }
     engine_snapshot_close(&s);
-    write_row(f.backend, BUCKET_META, slice_str(ROW_CONF_STATE), slice_str("{"));
+    write_row(f.backend, BUCKET_META, slice_str("confState"), slice_str("{"));
     assert_int_equal(engine_snapshot_open(f.e, &s, &info, NULL), ERR_CORRUPT);
-    write_row(f.backend, BUCKET_META, slice_str(ROW_CONF_STATE), (struct slice){0});
-    write_row(f.backend, BUCKET_META, slice_str(ROW_TERM), slice_str("too many bytes"));
+    write_row(f.backend, BUCKET_META, slice_str("confState"), (struct slice){0});
+    write_row(f.backend, BUCKET_META, slice_str("term"), slice_str("too many bytes"));
     assert_int_equal(engine_snapshot_open(f.e, &s, &info, NULL), ERR_CORRUPT);
     free(again);
     bytes_deinit(&file);

@@ -68,7 +68,7 @@ static uint32_t expect_store(struct fixture *f, const struct bytes *file)
         assert_int_equal(ops->cursor_open(read, (enum bucket)b, (struct slice){0}, &c, NULL), OK);
         while (bolt_next(r, &key, &value, NULL) == OK) {
             if (is_version((enum bucket)b, key)) {
-                assert_true(slice_eq(value, slice_str(ENGINE_STORAGE_VERSION)));
+                assert_true(slice_eq(value, slice_str("3.7.0")));
                 versioned = true;
                 continue;
             }

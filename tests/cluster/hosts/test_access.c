@@ -50,10 +50,10 @@ static void changes_decide_who_counts_also_when_repeated(void **state)
          true},
         {"a revoked key",
          {"{\"revokeKeys\":[\"1\",\"2\"]}"},
-         {ACCESS_ADMINISTRATOR, NULL, "2"},
+         {"kubernetes-admin", NULL, "2"},
          false},
-        {"another key", {"{\"revokeKeys\":[\"1\"]}"}, {ACCESS_ADMINISTRATOR, NULL, "2"}, true},
-        {"an unknown key", {"{\"revokeKeys\":[\"1\"]}"}, {ACCESS_ADMINISTRATOR, NULL, NULL}, false},
+        {"another key", {"{\"revokeKeys\":[\"1\"]}"}, {"kubernetes-admin", NULL, "2"}, true},
+        {"an unknown key", {"{\"revokeKeys\":[\"1\"]}"}, {"kubernetes-admin", NULL, NULL}, false},
     };
     struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -97,7 +97,7 @@ static void the_cluster_cannot_bar_itself_and_keeps_unknown_members(void **state
     (void)state;
     struct arena *a = xarena_create(0);
     struct access_list *list = parse(a, "{\"later\":1}");
-    assert_non_null(apply(a, list, "{\"barUser\":\"" ACCESS_ADMINISTRATOR "\"}"));
+    assert_non_null(apply(a, list, "{\"barUser\":\"kubernetes-admin\"}"));
     assert_non_null(apply(a, list, "{\"barUser\":\"system:node:a\"}"));
     assert_null(apply(a, list, KIM));
     assert_int_equal(val_int(shape_encode(a, access_list_shape, list), "later"), 1);

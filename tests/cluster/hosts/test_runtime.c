@@ -8,7 +8,7 @@
 #include "cluster/runtime/runtime_config.h"
 #include "cluster/runtime/toml.h"
 
-#define CRI "[" RUNTIME_CRI_TABLE
+#define CRI "[plugins.\"io.containerd.grpc.v1.cri\""
 #define STOCK .is_installed = true, .has_cri = true
 
 static void a_host_keeps_only_a_containerd_that_is_in_use(void **state)
@@ -101,7 +101,7 @@ static void a_drop_in_changes_only_its_own_keys(void **state)
         slice_str("version = 2\n" CRI ".containerd]\nsnapshotter = 'zfs'\n" CRI
                   ".containerd.runtimes]\ncrun.runtime_type = 'io.containerd.runc.v2'\n"
                   "runsc.runtime_type = 'io.containerd.runsc.v1'\n")));
-    const struct val *cri = val_get(val_get(config, "plugins"), RUNTIME_CRI_PLUGIN);
+    const struct val *cri = val_get(val_get(config, "plugins"), "io.containerd.grpc.v1.cri");
     assert_string_equal(val_str(cri, "containerd.snapshotter"), "'zfs'");
     assert_string_equal(val_str(cri, "cni.bin_dir"), "\"/plugins\"");
     assert_string_equal(val_str(cri, "containerd.runtimes.crun.options.SystemdCgroup"), "true");

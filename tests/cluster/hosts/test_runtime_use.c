@@ -10,9 +10,9 @@
 #include "cluster/runtime/runtime_config.h"
 #include "cluster/runtime/toml.h"
 
-#define CRI "[" RUNTIME_CRI_TABLE
+#define CRI "[plugins.\"io.containerd.grpc.v1.cri\""
 #define OWN RUNTIME_SOCKET
-#define USUAL RUNTIME_SYSTEM_SOCKET
+#define USUAL "/run/containerd/containerd.sock"
 #define NVIDIA CRI ".containerd.runtimes.nvidia]\nruntime_type = 'io.containerd.runc.v2'\n"
 
 /* `words` is NULL if there must be no warning. */

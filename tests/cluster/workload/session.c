@@ -95,7 +95,7 @@ static enum outcome meaning(const struct client_status *status)
     }
     bool nothing_done = strstr(status->text, "rpc not supported for learner") != NULL ||
                         strstr(status->text, "too many requests") != NULL ||
-                        strcmp(status->text, CLIENT_TEXT_NOT_SERVED) == 0;
+                        strcmp(status->text, "there is no connection available") == 0;
     if (nothing_done) {
         return NOT_SENT;
     }

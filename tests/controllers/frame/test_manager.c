@@ -182,7 +182,7 @@ static void a_creation_that_a_new_list_lacks_is_repeated(void **state)
 static void repeated_events_are_counted_within_a_budget(void **state)
 {
     struct scene *s = *state;
-    for (int i = 1; i <= RECORDER_BURST; i++) {
+    for (int i = 1; i <= 25; i++) {
         see_owner(s, 10 + i, "say: hello");
         struct action *action = next(s);
         assert_string_equal(action->method, i == 1 ? "POST" : "PATCH");
@@ -191,7 +191,7 @@ static void repeated_events_are_counted_within_a_budget(void **state)
     }
     see_owner(s, 100, "say: hello");
     assert_null(next(s));
-    manager_set_time(s->manager, RECORDER_REFILL_US);
+    manager_set_time(s->manager, 300 * TIMESTAMP_SECOND);
     see_owner(s, 101, "say: hello");
     answer(s, 404, 0);
     assert_string_equal(next(s)->method, "POST");

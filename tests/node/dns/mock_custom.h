@@ -27,9 +27,9 @@ static inline struct dns_config *mock_custom_load(struct mock_host *m, const str
     m->file = "nameserver 127.0.0.53\n192.0.2.66 db.corp\n";
     m->listener = MOCK_CUSTOM_ADDRESS ":10053";
     return dns_config_load(&m->host, "C",
-                           ". {\nkubernetes c\nimport " DNS_CUSTOM_FOLDER "*.override\n"
+                           ". {\nkubernetes c\nimport /etc/coredns/custom/*.override\n"
                            "forward . " DNS_CUSTOM_RESOLV_CONF "\n}\n"
-                           "import " DNS_CUSTOM_FOLDER "*.server\n",
+                           "import /etc/coredns/custom/*.server\n",
                            10053, ec);
 }
 

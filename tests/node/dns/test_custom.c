@@ -145,7 +145,7 @@ static void each_use_of_a_file_counts_towards_the_limit(void **state)
     const char *large = str_printf(a, "%*s", (int)DNS_CUSTOM_BYTES_MAX / 2, "");
     assert_refused(
         &(struct row){"twice", "a.server",
-                      IN_CORP("hosts " DNS_CUSTOM_FOLDER "data\nhosts " DNS_CUSTOM_FOLDER "data"),
+                      IN_CORP("hosts /etc/coredns/custom/data\nhosts /etc/coredns/custom/data"),
                       large, "too large"});
     assert_refused(&(struct row){"a snippet", "a.server",
                                  str_printf(a, "(s) {%s}\n" IN_CORP("import s\nimport s"), large),

@@ -271,7 +271,8 @@ static void source_ranges_bind_the_built_in_balancer_in_both_families(void **sta
             b->arena,
             "{metadata: {name: x, namespace: d, resourceVersion: '%u', annotations: {%s: '%s'}}, "
             "spec: {type: LoadBalancer, clusterIPs: [10.0.1.1, 'fd00::1'], " PORTS ", %s}}",
-            ++b->revision, SVC_SOURCE_RANGES, rows[i].annotation, rows[i].rest);
+            ++b->revision, "service.beta.kubernetes.io/load-balancer-source-ranges",
+            rows[i].annotation, rows[i].rest);
         cache_observe(b->model.tables[SVC_SERVICES], "MODIFIED",
                       kube_yaml_parse(b->arena, slice_str(service), NULL));
         struct bytes script = {0};

@@ -66,7 +66,7 @@ static void kinds(void **state)
         struct client_status status;
         enum failure_kind kind;
     } rows[] = {
-        {{14, .text = CLIENT_TEXT_NOT_SERVED}, FAILURE_NOT_SERVED},
+        {{14, .text = "there is no connection available"}, FAILURE_NOT_SERVED},
         {{14, .local = true, .untouched = true}, FAILURE_NOT_SERVED},
         {{14, .local = true}, FAILURE_UNAVAILABLE},
         {{14, .text = "etcdserver: request timed out"}, FAILURE_UNAVAILABLE},

@@ -9,6 +9,8 @@
 #include "api/kube/cel/device.h"
 #include "api/kube/object/json.h"
 
+#define TOO_COSTLY "operation cancelled: actual cost limit exceeded"
+
 static const char schema[] =
     "{'type':'object','properties':{'a-b':{'type':'number'},'if':{'type':'boolean'},"
     "'name':{'type':'string','maxLength':25},'gone':{'type':'string'},"
@@ -81,8 +83,8 @@ static const struct row rows[] = {
     {"patches are for mutations", "Object{}", "undeclared reference to 'Object'"},
     {"strings must end", "'a\\", "token recognition error"},
     {"the cost limit is not absorbed", "lists.range(999).all(x, lists.range(999) != []) || true",
-     CEL_TOO_COSTLY},
-    {"a huge range is not built", "lists.range(9223372036854775807)", CEL_TOO_COSTLY},
+     TOO_COSTLY},
+    {"a huge range is not built", "lists.range(9223372036854775807)", TOO_COSTLY},
 };
 
 /* JSON with single quotes. */
@@ -134,11 +136,11 @@ static void growth_is_bounded(void **state)
         {"chains", "1", "+1", 5000, "", "recursion limit"},
         {"alternatives are no chain", "", "false||", 5000, "true", NULL},
         {"types", "[1]", ".map(x, {x: x})", 60, "", "too complex"},
-        {"strings", "['a']", ".map(x, x + x)", 60, "", CEL_TOO_COSTLY},
-        {"lists", "[[1]]", ".map(x, x + x)", 60, "", CEL_TOO_COSTLY},
-        {"comparisons", "[1]", ".map(x, dyn([x, x]))", 60, ".all(x, x != x)", CEL_TOO_COSTLY},
-        {"printing", "'%s'.format([1]", ".map(x, dyn([x, x]))", 60, ")", CEL_TOO_COSTLY},
-        {"flattening", "[[]]", ".map(x, dyn([x, x]))", 60, ".flatten(99)", CEL_TOO_COSTLY},
+        {"strings", "['a']", ".map(x, x + x)", 60, "", TOO_COSTLY},
+        {"lists", "[[1]]", ".map(x, x + x)", 60, "", TOO_COSTLY},
+        {"comparisons", "[1]", ".map(x, dyn([x, x]))", 60, ".all(x, x != x)", TOO_COSTLY},
+        {"printing", "'%s'.format([1]", ".map(x, dyn([x, x]))", 60, ")", TOO_COSTLY},
+        {"flattening", "[[]]", ".map(x, dyn([x, x]))", 60, ".flatten(99)", TOO_COSTLY},
     };
     for (size_t i = 0; i < ARRAY_LEN(growths); i++) {
         struct bytes text = {0};
@@ -166,7 +168,7 @@ static void estimates_follow_the_schema(void **state)
         cel_estimate(compile(a, "url(self.name).getEscapedPath().contains('a')"), self),
         2 + 10 + 1 + 30);
     assert_true(cel_estimate(compile(a, "url(self.name).getQuery().all(k, k != '')"), self) < 1000);
-    assert_true(cel_estimate(compile(a, "self.ports.all(x, x in self.ports)"), self) > CEL_BUDGET);
+    assert_true(cel_estimate(compile(a, "self.ports.all(x, x in self.ports)"), self) > 10000000);
 }
 
 static void devices_are_grouped_by_domain(void **state)
@@ -182,7 +184,7 @@ static void devices_are_grouped_by_domain(void **state)
     bool matches = false;
     assert_null(cel_device_matches(a, selector, "a.io", device, &matches, &(uint64_t){0}));
     assert_true(matches);
-    assert_true(cel_estimate(selector, NULL) < CEL_COST_MAX);
+    assert_true(cel_estimate(selector, NULL) < 1000000);
     assert_string_equal(cel_device_matches(a, selector, "c.io", device, &matches, &(uint64_t){0}),
                         "no such key: v");
 }

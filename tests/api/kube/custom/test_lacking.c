@@ -96,7 +96,7 @@ static void thin_out(struct drawing *d, struct val *schema)
     if (schema == NULL) {
         return;
     }
-    val_set_bool(d->arena, schema, X_PRESERVE, roll(d, 3) == 0);
+    val_set_bool(d->arena, schema, "x-kubernetes-preserve-unknown-fields", roll(d, 3) == 0);
     val_remove(val_get(schema, "properties"), names[roll(d, ARRAY_LEN(names))]);
     VAL_EACH (property, val_get(schema, "properties")) {
         thin_out(d, property);
@@ -161,8 +161,8 @@ static struct val *draw_metadata(struct drawing *d)
 static void json_is_read_exactly_when_its_metadata_needs_a_repair(void **state)
 {
     (void)state;
-    static const char *const schema =
-        "{\"properties\":{\"z\":{\"items\":{\"additionalProperties\":{\"" X_EMBEDDED "\":true}}}}}";
+    static const char *const schema = "{\"properties\":{\"z\":{\"items\":{\"additionalProperties\":"
+                                      "{\"x-kubernetes-embedded-resource\":true}}}}}";
     unsigned n_changed = 0;
     for (unsigned seed = 1; seed <= N_SEEDS; seed++) {
         struct arena *a = xarena_create(0);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -19,6 +20,13 @@
 #define FRAME_HEAD_BYTES 9u
 #define FRAME_BYTES_MAX 255u
 #define TEXT(literal) slice_of(literal, sizeof(literal) - 1)
+
+/* The fakes of the runtime and of the plugins answer with these names. */
+static_assert(RPC_CANCELED == 1 && RPC_UNKNOWN == 2 && RPC_INVALID_ARGUMENT == 3 &&
+                  RPC_DEADLINE_EXCEEDED == 4 && RPC_NOT_FOUND == 5 && RPC_RESOURCE_EXHAUSTED == 8 &&
+                  RPC_ABORTED == 10 && RPC_OUT_OF_RANGE == 11 && RPC_UNIMPLEMENTED == 12 &&
+                  RPC_INTERNAL == 13 && RPC_UNAVAILABLE == 14,
+              "the codes are gRPC's");
 
 enum frame { DATA = 0, HEADERS = 1, SETTINGS = 4, PING = 6, GOAWAY = 7 };
 enum flag { END_STREAM = 1, END_HEADERS = 4 };

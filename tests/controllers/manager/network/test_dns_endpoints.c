@@ -41,9 +41,10 @@ static int open_world(void **state)
 {
     struct world *w = WORLD_OF(&dns_endpoints_controller, &endpoint_mirror_controller,
                                &endpoints_controller, &endpoint_slice_controller);
-    world_put(w, "{kind: Service, metadata: {namespace: kube-system, name: kube-dns, labels: "
-                 "{" KUBE_DNS_OWNER_LABEL ": " KUBE_DNS_OWNER "}}, spec: {clusterIP: 10.96.0.10, "
-                 "ports: [{port: 53}]}}");
+    world_put(w,
+              "{kind: Service, metadata: {namespace: kube-system, name: kube-dns, labels: "
+              "{app.kubernetes.io/managed-by: " KUBE_DNS_OWNER "}}, spec: {clusterIP: 10.96.0.10, "
+              "ports: [{port: 53}]}}");
     put_node(w, 1, "10.244.1.0/24, 'fd00:1::/64'");
     put_node(w, 2, "10.244.2.0/24");
     *state = w;

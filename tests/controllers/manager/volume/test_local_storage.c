@@ -11,13 +11,13 @@
 #include "tests/controllers/world.h"
 
 #define VOLUME "persistentvolumes/pvc-1"
-#define DEFAULT_MARK "metadata: {annotations: {" ANNOTATION_DEFAULT_CLASS ": "
+#define DEFAULT_MARK "metadata: {annotations: {storageclass.kubernetes.io/is-default-class: "
 
 static void put_claim(struct world *w, const char *name, const char *node, const char *spec)
 {
     world_put(w,
               "{kind: PersistentVolumeClaim, metadata: {name: c%s, uid: '%s', annotations: "
-              "{" ANNOTATION_SELECTED_NODE ": %s}}, spec: {storageClassName: local, %s, "
+              "{volume.kubernetes.io/selected-node: %s}}, spec: {storageClassName: local, %s, "
               "resources: {requests: {storage: 1Gi}}}}",
               name, name, node, spec);
     world_advance(w, 1);
@@ -71,7 +71,8 @@ static int close_world(void **state)
 static bool is_default(struct world *w)
 {
     assert_non_null(world_get(w, "storageclasses/local"));
-    return meta_annotation(world_get(w, "storageclasses/local"), ANNOTATION_DEFAULT_CLASS) != NULL;
+    return meta_annotation(world_get(w, "storageclasses/local"),
+                           "storageclass.kubernetes.io/is-default-class") != NULL;
 }
 
 static void the_class_is_the_default_unless_the_user_has_decided(void **state)
@@ -83,7 +84,7 @@ static void the_class_is_the_default_unless_the_user_has_decided(void **state)
     world_advance(w, 60);
     assert_false(is_default(w));
     world_put(w, "{kind: StorageClass, provisioner: other, metadata: {name: fast, annotations: "
-                 "{" ANNOTATION_DEFAULT_CLASS ": 'true'}}}");
+                 "{storageclass.kubernetes.io/is-default-class: 'true'}}}");
     drop(w, "storageclasses/local");
     assert_null(world_get(w, "storageclasses/local"));
     world_advance(w, 60);
@@ -110,9 +111,10 @@ static void each_order_waits_for_the_volumes_own_node(void **state)
 static void a_volume_selects_its_node_whatever_the_hostname_label(void **state)
 {
     static const char *const rows[][3] = {
-        {LABEL_HOSTNAME ": n1, " LOCAL_NODE_LABEL ": n1", LABEL_HOSTNAME, "n1"},
-        {LABEL_HOSTNAME ": short, " LOCAL_NODE_LABEL ": n1", LOCAL_NODE_LABEL, "n1"},
-        {LABEL_HOSTNAME ": short, " LOCAL_NODE_LABEL ": null", LABEL_HOSTNAME, "short"},
+        {"kubernetes.io/hostname: n1, " LOCAL_NODE_LABEL ": n1", "kubernetes.io/hostname", "n1"},
+        {"kubernetes.io/hostname: short, " LOCAL_NODE_LABEL ": n1", LOCAL_NODE_LABEL, "n1"},
+        {"kubernetes.io/hostname: short, " LOCAL_NODE_LABEL ": null", "kubernetes.io/hostname",
+         "short"},
     };
     struct world *w = *state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -166,12 +168,13 @@ static void a_volume_that_is_deleted_before_its_claim_still_loses_its_folder(voi
 static void a_volume_whose_path_is_its_whole_folder_still_loses_it(void **state)
 {
     struct world *w = *state;
-    world_put(w, "{kind: PersistentVolume, metadata: {name: pvc-0, finalizers: [" LOCAL_STORAGE
-                 "], labels: {" LOCAL_NODE_LABEL ": n1}, annotations: {" ANNOTATION_PROVISIONED_BY
-                 ": " LOCAL_STORAGE "}}, spec: {local: {path: /v/pvc-0}, capacity: {storage: 1Gi}, "
-                 "accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Delete, claimRef: "
-                 "{namespace: default, name: gone, uid: '0'}, nodeAffinity: {required: "
-                 "{nodeSelectorTerms: [{matchExpressions: [{key: any, operator: Exists}]}]}}}}");
+    world_put(w,
+              "{kind: PersistentVolume, metadata: {name: pvc-0, finalizers: [" LOCAL_STORAGE
+              "], labels: {" LOCAL_NODE_LABEL ": n1}, annotations: {pv.kubernetes.io/provisioned-by"
+              ": " LOCAL_STORAGE "}}, spec: {local: {path: /v/pvc-0}, capacity: {storage: 1Gi}, "
+              "accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Delete, claimRef: "
+              "{namespace: default, name: gone, uid: '0'}, nodeAffinity: {required: "
+              "{nodeSelectorTerms: [{matchExpressions: [{key: any, operator: Exists}]}]}}}}");
     world_advance(w, 1);
     drop(w, "persistentvolumes/pvc-0");
     const struct val *volume = world_get(w, "persistentvolumes/pvc-0");
@@ -206,8 +209,8 @@ static void a_claim_that_no_folder_can_serve_is_told_why(void **state)
         assert_non_null(strstr(world_event(w, "ProvisioningFailed"), rows[i][3]));
     }
     assert_int_equal(world_list(w, "persistentvolumes", "").n, 1);
-    assert_null(
-        meta_annotation(world_get(w, "persistentvolumeclaims/c5"), ANNOTATION_SELECTED_NODE));
+    assert_null(meta_annotation(world_get(w, "persistentvolumeclaims/c5"),
+                                "volume.kubernetes.io/selected-node"));
 }
 
 static void the_class_of_k3s_comes_on_demand_and_yields_to_the_users(void **state)

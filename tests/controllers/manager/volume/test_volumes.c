@@ -260,7 +260,8 @@ static void old_sources_have_the_names_that_kubelets_give_them(void **state)
             w, str_printf(w->arena,
                           "{metadata: {labels: {topology.kubernetes.io/zone: '%s'}}, spec: {%s}}",
                           rows[i].zone, rows[i].spec));
-        assert_string_equal(disk_name(w->arena, volume) + strlen(DISK_PREFIX), rows[i].name);
+        assert_string_equal(disk_name(w->arena, volume) + strlen("kubernetes.io/csi/"),
+                            rows[i].name);
     }
     world_put(w, "{kind: Pod, metadata: {name: p}, spec: {nodeName: n1, volumes: [{name: v, "
                  "fc: {wwids: [w]}}]}}");

@@ -176,7 +176,7 @@ static struct pod_outcome pull(struct arena *a, const struct val *container)
                 a, "Container image \"%s\" is not present with pull policy of Never", name),
             .reason = "ErrImageNeverPull"};
     }
-    return (struct pod_outcome){.error = "not found", .reason = POD_PULL_ERROR};
+    return (struct pod_outcome){.error = "not found", .reason = "ErrImagePull"};
 }
 
 static const char *configure(struct simulation *sim, const struct sim_pod *p,
@@ -220,7 +220,7 @@ static struct pod_outcome start(struct simulation *sim, struct sim_pod *p,
     struct pod_outcome outcome = pull(a, pod_container_named(p->stored, action->container));
     if (outcome.error == NULL) {
         outcome = (struct pod_outcome){.error = configure(sim, p, action, config),
-                                       .reason = POD_CONFIG_ERROR};
+                                       .reason = "CreateContainerConfigError"};
     }
     if (outcome.error != NULL) {
         return outcome;
@@ -237,7 +237,7 @@ static struct pod_outcome start(struct simulation *sim, struct sim_pod *p,
     val_set_str(a, run, "pod_sandbox_id", val_str(sandbox, "id"));
     val_set_int(a, run, "started_at", sim->host.wall_us * 1000);
     return val_bool(script_of_run(p, run), "hook_fails")
-               ? (struct pod_outcome){.error = "exit 1", .reason = POD_HOOK_ERROR}
+               ? (struct pod_outcome){.error = "exit 1", .reason = "PostStartHookError"}
                : success;
 }
 

@@ -61,7 +61,7 @@ static void deliver(struct simulation *sim, struct sim_pod *p)
     if (sim->down) {
         return;
     }
-    meta_set_annotation(a, p->stored, POD_SOURCE_ANNOTATION, "api");
+    meta_set_annotation(a, p->stored, "kubernetes.io/config.source", "api");
     if (p->machine.pod == NULL) {
         struct objects victims;
         struct pod_verdict verdict = pod_check_support(a, &sim->host, p->stored);

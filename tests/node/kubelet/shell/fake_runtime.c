@@ -23,7 +23,7 @@ static struct val *container_of(struct fake *f, const struct val *request)
 
 static const char *pod_of(const struct val *item)
 {
-    return val_str(val_get(val_get(item, "labels"), CRI_LABEL_POD_UID), "");
+    return val_str(val_get(val_get(item, "labels"), "io.kubernetes.pod.uid"), "");
 }
 
 static void move(struct fake *f, struct val *item, const char *state, const char *time_field)
@@ -45,7 +45,8 @@ static struct val *shown(struct fake *f, const struct rpc_method *method, const 
 static uint32_t list(struct fake *f, const char *name, const struct rpc_method *method,
                      const struct val *request, struct val *reply)
 {
-    const char *pod = val_get_str(val_at(request, "filter.label_selector"), CRI_LABEL_POD_UID);
+    const char *pod =
+        val_get_str(val_at(request, "filter.label_selector"), "io.kubernetes.pod.uid");
     VAL_EACH (item, items(f, name)) {
         if (pod == NULL || str_eq(pod_of(item), pod)) {
             val_append(f->rig->a, reply, method->reply->name, shown(f, method, item));

@@ -4,6 +4,8 @@
 #include "node/kubelet/volume/volumes.h"
 #include "tests/node/kubelet/shell/rig.h"
 
+#define SHIM_GROUP "io.containerd.runc.v2.group"
+
 static const char *const starting_calls[] = {
     "ListPodSandbox",   "ListContainers",  "RunPodSandbox",
     "PodSandboxStatus", "ImageStatus",     "CreateContainer",
@@ -330,17 +332,17 @@ static const char *shim_of(struct rig *r, const char *pod)
 {
     RIG_AWAIT(r, 10, runs_once(r, pod));
     const struct val *sandbox = val_first(runtime_items(r, "sandboxes", pod));
-    return val_str(val_get(val_get(sandbox, "annotations"), CRI_SHIM_GROUP), "");
+    return val_str(val_get(val_get(sandbox, "annotations"), SHIM_GROUP), "");
 }
 
 static void eight_pods_share_a_shim_once_the_runtime_asks_for_it(void **state)
 {
     struct rig *r = *state;
-    pass_annotations(r, CRI_SHIM_GROUP);
+    pass_annotations(r, SHIM_GROUP);
     rig_start(r, "");
     rig_add_pod(r, "alone", "", "");
     assert_string_equal(shim_of(r, "alone"), "");
-    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    pass_annotations(r, SHIM_GROUP ", " CRI_SHARED_SHIMS);
     rig_add_pod(r, "first", "", "");
     const char *shim = shim_of(r, "first");
     for (int i = 0; i < 10; i++) {
@@ -356,7 +358,7 @@ static void eight_pods_share_a_shim_once_the_runtime_asks_for_it(void **state)
 static void a_pod_enters_no_shim_whose_first_sandbox_hangs(void **state)
 {
     struct rig *r = *state;
-    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    pass_annotations(r, SHIM_GROUP ", " CRI_SHARED_SHIMS);
     rig_start(r, "");
     fake_break(r->runtime, "RunPodSandbox", "first", FAULT_STALLS);
     rig_add_pod(r, "first", "", "");
@@ -370,7 +372,7 @@ static void a_pod_enters_no_shim_whose_first_sandbox_hangs(void **state)
 static void pods_wait_longer_for_their_shims_while_several_start(void **state)
 {
     struct rig *r = *state;
-    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    pass_annotations(r, SHIM_GROUP ", " CRI_SHARED_SHIMS);
     rig_start(r, "");
     for (int i = 0; i < 24; i++) {
         const char *name = str_printf(r->a, "p%d", i);
@@ -388,7 +390,7 @@ static void pods_wait_longer_for_their_shims_while_several_start(void **state)
 static void the_last_sandbox_of_a_shim_waits_a_while_for_one_that_enters(void **state)
 {
     struct rig *r = *state;
-    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    pass_annotations(r, SHIM_GROUP ", " CRI_SHARED_SHIMS);
     rig_start(r, "");
     rig_add_pod(r, "first", "", "");
     RIG_AWAIT(r, 10, runs_once(r, "first"));
