@@ -91,10 +91,10 @@ const char *const *runtime_registries_in(struct arena *a, const char *folder);
 
 /* --- runtime_light.c --- */
 
-/* The crun program to name in containerd's configuration; NULL unless the host is light. */
-const char *runtime_crun(struct arena *a);
-/* Copies the bundle's crun into containerd's folder. A container needs crun until it is removed,
- * and another installation may take the bundle's own file away. */
+/* The wrapper of crun, to name in containerd's configuration; NULL unless the host is light. */
+const char *runtime_crun(void);
+/* Writes that wrapper, and copies the bundle's crun into containerd's folder. A container needs crun
+ * until it is removed, and another installation may take the bundle's own file away. */
 MUST_CHECK const char *runtime_copy_crun(struct arena *a);
 bool runtime_crun_is_outdated(struct arena *a);
 

@@ -4,16 +4,29 @@
 #include "cluster/system/bundle.h"
 #include "cluster/system/runtime.h"
 
-/* The copy is in containerd's own folder for programs, because `reset` removes that in every
- * release. */
+/* Both are in containerd's own folder for programs, because `reset` removes that in every
+ * release. Without a copy, the wrapper takes the host's crun. */
 #define CRUN_COPY RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/bin/crun"
+#define CRUN_WRAPPER RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/crun"
 
-const char *runtime_crun(struct arena *a)
+/* containerd repeats the cleanup of a container after a timeout, and its shim accepts a `kill` or
+ * `delete` of a container that is already gone only if the error has runc's words. The wrapper
+ * adds them if crun fails and no argument names a container with a state. Every call reaches crun,
+ * and in all other cases crun replaces the shell, so that the shim's signals reach it. */
+static const char wrapper[] =
+    "#!/bin/sh\n"
+    "PATH=${0%/*}/bin:$PATH\n"
+    "case \"$*\" in '--root '*' kill '*|'--root '*' delete '*)\n"
+    "    for word; do [ -e \"$2/$word/status\" ] && exec crun \"$@\"; done\n"
+    "    crun \"$@\" && exit\n"
+    "    echo 'container does not exist' >&2\n"
+    "    exit 1\n"
+    "esac\n"
+    "exec crun \"$@\"\n";
+
+const char *runtime_crun(void)
 {
-    if (!files_exist(RUNTIME_LIGHT)) {
-        return NULL;
-    }
-    return bundle_path(a, "bin/crun") != NULL || files_exist(CRUN_COPY) ? CRUN_COPY : "crun";
+    return files_exist(RUNTIME_LIGHT) ? CRUN_WRAPPER : NULL;
 }
 
 bool runtime_crun_is_outdated(struct arena *a)
@@ -26,6 +39,11 @@ bool runtime_crun_is_outdated(struct arena *a)
 
 const char *runtime_copy_crun(struct arena *a)
 {
+    struct err_ctx ec = {{0}};
+    if (files_exist(RUNTIME_LIGHT) && !file_holds(CRUN_WRAPPER, slice_str(wrapper)) &&
+        replace_file(CRUN_WRAPPER, slice_str(wrapper), 0755, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
     if (!runtime_crun_is_outdated(a)) {
         return NULL;
     }
@@ -34,6 +52,5 @@ const char *runtime_copy_crun(struct arena *a)
     if (program.len == 0) {
         return str_or(error, BUNDLE_FOLDER "/bin/crun is missing or empty");
     }
-    struct err_ctx ec = {{0}};
     return replace_file(CRUN_COPY, program, 0755, &ec) == OK ? NULL : str_copy(a, ec.text);
 }

@@ -81,7 +81,7 @@ static const char *choose_snapshotter(struct arena *a, const char **error)
                : "native";
 }
 
-static struct runtime_settings fixed_settings(struct arena *a)
+static struct runtime_settings fixed_settings(void)
 {
     return (struct runtime_settings){
         .root = RUNTIME_ROOT,
@@ -91,7 +91,7 @@ static struct runtime_settings fixed_settings(struct arena *a)
         .registries = REGISTRIES_HOSTS,
         .snapshotter = "overlayfs",
         .sandbox_image = pause_is_built_in() ? RUNTIME_PAUSE_IMAGE : "registry.k8s.io/pause:3.10",
-        .crun = runtime_crun(a),
+        .crun = runtime_crun(),
         .shares_shims = files_exist(RUNTIME_SHARED_SHIMS),
     };
 }
@@ -121,7 +121,7 @@ const char *runtime_add_drop_ins(struct arena *a, struct val *config)
  * STAMP, so that runtime_is_outdated can notice changes. */
 static const char *describe(struct arena *a, const char **text)
 {
-    const struct runtime_settings settings = fixed_settings(a);
+    const struct runtime_settings settings = fixed_settings();
     struct val *config = runtime_config_make(a, &settings);
     const char *error = runtime_add_drop_ins(a, config);
     *text = toml_write(a, config);
@@ -297,7 +297,7 @@ const char *runtime_execute(struct arena *a, const struct host *host)
     if (error != NULL) {
         return error;
     }
-    struct runtime_settings settings = fixed_settings(a);
+    struct runtime_settings settings = fixed_settings();
     fit_to_version(a, host->task, &settings);
     /* This process has already consumed a signal to stop, which containerd would never see. */
     if (*host->stopping) {

@@ -11,9 +11,10 @@ import shutil
 import subprocess
 import threading
 import time
+import unittest
 
 from rigs import lan, shims
-from rigs.harness import PINTLE_KUBE, ROOT as SOURCE, wait_for
+from rigs.harness import PINTLE_KUBE, ROOT as SOURCE, wait_for, wait_to_pass
 from rigs.image_servers import Images, Registry, RegistryHandler, describe, digest, tar
 from rigs.node_host import read, write
 from rigs.workloads import Pod, output
@@ -27,6 +28,15 @@ PACKERS = {"tar": bytes,
            "tar+gzip": lambda data: gzip.compress(data[:700]) + gzip.compress(data[700:]),
            "tar+zstd": lambda data: subprocess.check_output(["zstd", "--long=28"], input=data)}
 STALL_S = 12
+# As on an overloaded host, a `delete` that has removed the state hangs until containerd kills it.
+SLOW_CRUN = """#!/bin/sh
+for id; do :; done
+case "$*" in *" delete $id") [ -e "$2/$id" ] && [ -e /run/timed-out ];; *) false;; esac ||
+    exec {0} "$@"
+{0} "$@" || exit
+echo "$id" >>/run/timed-out
+exec sleep 9999
+"""
 
 
 class LayeredImages(Images):
@@ -216,6 +226,29 @@ class Pulls(Case):
         self.assertEqual(self.pod("slow").running().warnings(), [])
         self.registry.mended.set()
         pods[1].running()
+
+
+@unittest.skipUnless(shutil.which("crun"), "needs crun")
+class LightHost(lan.TestCase):
+    def test_a_pod_ends_although_the_cleanup_of_its_containers_times_out(self):
+        a = self.host("a", pods=True, runtime="product")
+        a.sh(f"install -D /dev/null {ROOT}/io.containerd.internal.v1.opt/light")
+        write(f"{a.root}/usr/local/sbin/crun", SLOW_CRUN.format(shutil.which("crun")))
+        a.sh("chmod +x /usr/local/sbin/crun")
+        a.up()
+        pod = Pod(a, "slow", "trap exit TERM; sleep 9999 & wait").running()
+        self.assertEqual(shims.program(pod), "crun")
+        tasks = a.sh(f"ls {shims.TASKS}; touch /run/timed-out").split()
+        pod.delete()
+
+        def check():
+            left = a.sh(f"""pgrep -a '^(containerd-shim|pause)'; ip netns list
+                find {shims.TASKS} {shims.STATE}/runc/k8s.io /var/lib/kubelet/pods -mindepth 1
+                find /sys/fs/cgroup -name 'pod*'; grep {shims.TASKS} /proc/mounts""", None)
+            self.assertEqual(left + a.ctr("containers list -q"), "")
+
+        wait_to_pass(check, "the remains of the pod to go")
+        self.assertCountEqual(a.sh("cat /run/timed-out").split(), tasks)
 
 
 class AirGap(Case):
