@@ -11,13 +11,13 @@ import socket
 import struct
 import subprocess
 
-from hosts.test_privileges import Case, pid_at
-from network.test_reserved_ports import DUAL_STACK, STRANGER6, expose
 from rigs import lan
 from rigs.harness import wait_for
 from rigs.image_servers import ROUTER, Images, Registry
 from rigs.node_host import DEFAULT
 from rigs.workloads import Pod, reaches, resolve, socket_in
+from hosts.test_privileges import Case, pid_at
+from network.test_reserved_ports import DUAL_STACK, STRANGER6, expose
 
 LOCAL = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
