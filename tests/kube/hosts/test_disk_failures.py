@@ -48,6 +48,14 @@ class Disks(lan.TestCase):
         self.assertIn(f"Not checked: the disk of {STORE}: ", said)
         self.assertNotIn("No faults", said)
 
+    def test_an_emptied_backup_directory_gets_a_backup_again(self):
+        a, = self.cluster("a")
+        wait_for(lambda: "lastBackup" in a.status()["hosts"][0], "a backup")
+        a.sh(f"rm {HOME}/backups/*")
+        wait_for(lambda: ".db.zst\n" in a.sh(f"ls {HOME}/backups"), "another backup")
+        wait_for(lambda: a.status()["hosts"][0]["backups"]["snapshots"] == 1, "its report")
+        self.assertIn(b"pintle_backup_local_none_usable 0", a.get("/metrics/store"))
+
     def test_a_stalled_disk_is_named_and_this_host_is_not_given_up(self):
         a = self.host("a")
         a.sh(f"""set -e; truncate -s 2G /run/card; mkfs.ext4 -q -E lazy_journal_init /run/card
