@@ -73,7 +73,7 @@ pintle_library(kube_read      DIR api/kube/read
 
 pintle_library(kube_write     DIR api/kube/write
   DEPS pintle_tls pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_patch pintle_kube_fields
-       pintle_kube_storage pintle_kube_request pintle_kube_auth pintle_kube_admit pintle_kube_read PkgConfig::SODIUM)
+       pintle_kube_storage pintle_kube_identity pintle_kube_request pintle_kube_auth pintle_kube_admit pintle_kube_read PkgConfig::SODIUM)
 
 pintle_library(kube_connect   DIR api/kube/connect
   DEPS pintle_http pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
