@@ -261,6 +261,18 @@ static void note_progress(const struct deletions *d, struct deleted *item,
     }
 }
 
+/* Whether a change came too long after the deletion of `cause` began to be a controller's cleanup. */
+static bool is_late_change(const struct deleted *cause, const struct object_change *c)
+{
+    bool is_late = cause->time_ms != 0 && c->time_ms != 0
+                       ? c->time_ms > cause->time_ms + UNDELETE_NEAR_MS
+                       : c->revision > cause->began + UNDELETE_NEAR_REVISIONS;
+    return is_late && UNDELETE_AMONG(c->name, "secrets", "configmaps") &&
+           c->after.created == c->before.created &&
+           undelete_content(c->name, c->before.object) !=
+               undelete_content(c->name, c->after.object);
+}
+
 static void follow(struct deletions *d, struct arena *a, const struct object_change *c)
 {
     struct deleted *item = dict_get(&d->seen, identity(a, c->name, c->before.created));
@@ -271,6 +283,10 @@ static void follow(struct deletions *d, struct arena *a, const struct object_cha
         item->name = undelete_name_copy(d->arena, c->name);
         item->was = keep(d, a, c->name, c->before);
         dict_put(&d->seen, identity(d->arena, c->name, c->before.created), item);
+    }
+    const struct deleted *begun = item != NULL && item->began != 0 ? item : cause.of;
+    if (item != NULL && begun != NULL && is_late_change(deletions_first_cause(begun), c)) {
+        item->was_changed_late = true;
     }
     if (item == NULL || !is_ending(c)) {
         return;
@@ -352,7 +368,7 @@ void deletions_add(struct deletions *d, struct arena *scratch, const struct obje
             : !undelete_is_generated(change->name, old) || is_root(d, scratch, change);
     counts |= dict_get(&d->by_uid, slice_str(meta_uid(old))) != NULL;
     if (is_helm_record(change->name, old) && !is_uninstalling(old) &&
-        is_uninstalling(change->after.object)) {
+        is_uninstalling(change->after.object) && change->revision != d->gap_last) {
         const struct val *record = val_copy(d->arena, old);
         dict_put(&d->installed, slice_str(meta_uid(record)), record);
     }
@@ -372,6 +388,7 @@ void deletions_finish(struct deletions *d)
     DICT_EACH_VALUE (struct deleted, item, &d->all) {
         struct deleted *first = (struct deleted *)deletions_first_cause(item);
         first->n_taken += first != item;
+        item->is_unproven = item->began <= d->gap_last;
     }
 }
 

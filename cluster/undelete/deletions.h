@@ -85,6 +85,12 @@ struct deleted {
     bool may_prune;
     /* Deleted in a gap, so `was` comes from the backup, and `began` is the gap's end. */
     bool in_gap;
+    /* The deletion began in a gap or before one, so `was` may not be the object's last state. In the
+     * gap it may have been changed, or recreated, changed and deleted again. */
+    bool is_unproven;
+    /* A Secret or a ConfigMap was still in use long after its deletion began, for its data was
+     * changed then. `was` lacks that change. */
+    bool was_changed_late;
     const char *returned_as; /* the UID under which an earlier undelete recreated it, or NULL */
 };
 

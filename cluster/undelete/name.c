@@ -1,6 +1,8 @@
 /* name.c - see name.h. */
 #include "cluster/undelete/name.h"
 
+#include "base/quote.h"
+#include "base/shell_word.h"
 #include "controllers/frame/action.h"
 
 struct undelete_name undelete_name_of(const struct kube_resource *built_in, const char *namespace,
@@ -52,12 +54,38 @@ bool undelete_name_parse(struct arena *a, struct slice key, struct undelete_name
     return take_place(parts + 3, out);
 }
 
+/* Quotes `text` for the shell, so that the word stays right when undelete_printable escapes it. So
+ * it gets no backslash of its own. If there is anything to escape, it is quoted as $'...', in which
+ * the shell turns the escapes back. */
+static const char *word_of(struct arena *a, const char *text)
+{
+    if (str_eq(shell_word(a, text), text)) {
+        return text;
+    }
+    const char *opening = str_eq(undelete_printable(a, text), text) ? "'" : "$'";
+    const char *quote = str_printf(a, "'\"'\"%s", opening);
+    return str_printf(a, "%s%s'", opening, str_join(a, str_split(a, text, '\''), quote));
+}
+
+const char *undelete_printable(struct arena *a, const char *text)
+{
+    struct bytes out = {0};
+    const char **parts = str_split(a, text, '"');
+    STRINGS_EACH (part, parts) {
+        bytes_add_str(&out, part != parts ? "\"" : "");
+        quote_text(&out, slice_str(*part));
+    }
+    return str_take_bytes(a, &out);
+}
+
 const char *undelete_name_text(struct arena *a, struct undelete_name name)
 {
     const char *type =
         name.built_in != NULL ? name.built_in->singular : undelete_definition_of(a, name).name;
-    return str_printf(a, "%s/%s%s%s", type, name.name, name.namespace[0] != '\0' ? " -n " : "",
-                      name.namespace);
+    const char *object = word_of(a, str_printf(a, "%s/%s", type, name.name));
+    return name.namespace[0] == '\0'
+               ? object
+               : str_printf(a, "%s -n %s", object, word_of(a, name.namespace));
 }
 
 const char *undelete_path(struct arena *a, struct undelete_name name, const char *api_version)

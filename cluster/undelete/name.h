@@ -35,7 +35,10 @@ struct undelete_name undelete_definition_of(struct arena *a, struct undelete_nam
 /* Parses a key of the store without its prefix, such as "/secrets/shop/db". Returns false if it is
  * not the key of an object that can be undeleted. */
 bool undelete_name_parse(struct arena *a, struct slice key, struct undelete_name *out);
-/* As the command takes it: "secret/db -n shop". No two names have the same text. */
+/* Escapes backslashes and what is not printable. Names and refusals are users' text. */
+const char *undelete_printable(struct arena *a, const char *text);
+/* As the command takes it: "secret/db -n shop". No two names have the same text. Once it has passed
+ * through undelete_printable, it can be pasted into a shell. */
 const char *undelete_name_text(struct arena *a, struct undelete_name name);
 /* `api_version` counts only for a custom resource. */
 const char *undelete_path(struct arena *a, struct undelete_name name, const char *api_version);

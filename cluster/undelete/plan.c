@@ -70,6 +70,8 @@ struct undelete_step *planner_new_step(const struct planner *p, const struct del
     step->returned_as = deletions_heir(p->deletion->around, item);
     step->is_accepted =
         covers(p->arena, p->options->accept, item->name, val_str(step->body, "kind"));
+    step->may_be_stale = item->is_unproven && !step->is_accepted &&
+                         !str_in(UNDELETE_ACCEPT_UNPROVEN, p->options->accept);
     return step;
 }
 
@@ -167,7 +169,7 @@ static void judge_substitute(struct undelete_plan *plan, struct undelete_step *s
     bool is_claim = UNDELETE_IS(step->name, persistentvolumeclaims);
     bool is_equal = undelete_content(step->name, step->live) == step->item->was.content &&
                     !UNDELETE_AMONG(step->name, "namespaces", "serviceaccounts") &&
-                    !meta_is_deleting(step->live) &&
+                    !meta_is_deleting(step->live) && !step->may_be_stale &&
                     (!is_claim || val_str_is(step->live, "status.phase", "Bound"));
     step->is_waived = is_equal || step->is_accepted;
     if (step->is_waived) {
@@ -356,6 +358,15 @@ static struct val *risks_of(const struct planner *p, const struct undelete_step 
     const struct deleted *item = step->item;
     bool is_custom = step->name.built_in == NULL;
     struct val *risks = val_new_list(p->arena);
+    if (step->may_be_stale) {
+        words_add(p->arena, risks, UNDELETE_UNPROVEN_NOTE);
+    }
+    if (item->was_changed_late) {
+        words_addf(p->arena, risks,
+                   "its data changed long after the deletion began: --accept the earlier data, or "
+                   "undelete the last with --revisions %" PRId64,
+                   item->removed);
+    }
     if (step->lacks != NULL) {
         words_addf(p->arena, risks, "its controller might make %s anew: %s",
                    undelete_name_text(p->arena, step->lacks->name),
@@ -438,7 +449,8 @@ static void judge(const struct planner *p, struct undelete_step *step)
     }
     if (reason != NULL) {
         undelete_decide(p->plan, step, STEP_LEFT, "%s", reason);
-    } else if (namespace.name[0] != '\0' && future(p, namespace) == NULL) {
+    } else if (namespace.name[0] != '\0' && future(p, namespace) == NULL &&
+               (home == NULL || home->verdict != STEP_UNSAFE)) { /* else it waits for that step */
         undelete_decide(p->plan, step, STEP_BLOCKED, "its namespace is gone");
     } else if (home != NULL && home->item->removed != 0 &&
                home->item->removed < step->item->began) {

@@ -16,6 +16,9 @@
 #include "cluster/undelete/deletions.h"
 
 #define UNDELETE_MANAGER "pintle-undelete" /* the field manager */
+/* Among `accept`, it lets all objects return whose last state is unproven. Their other risks stay. */
+#define UNDELETE_ACCEPT_UNPROVEN "unproven"
+#define UNDELETE_UNPROVEN_NOTE "no log proves that this is its last state: --accept or --skip it"
 
 struct undelete_view {
     const struct val *(*get)(void *arg, const char *path); /* NULL: not found */
@@ -42,7 +45,7 @@ enum step_verdict {
     STEP_TERMINATING,   /* its deletion has not ended */
     STEP_ERASED,        /* a volume whose data is gone */
     STEP_BLOCKED,       /* it can return once the cause in its notes is removed */
-    STEP_UNSAFE,        /* a controller might do harm; its notes say what to do */
+    STEP_UNSAFE,        /* it may be stale, or a controller might do harm; see its notes */
 };
 
 struct step_owner {
@@ -72,6 +75,7 @@ struct undelete_step {
      * anew. */
     const struct deleted *lacks;
     bool is_accepted, has_namesake, has_dependents;
+    bool may_be_stale; /* its last state is unproven, and the user has not accepted that */
     unsigned depth;
     int64_t rank[5];
 };

@@ -137,6 +137,15 @@ const char *undelete_list(const struct undelete_search *search, struct deletions
     return e == OK ? NULL : str_copy(search->arena, ec.text);
 }
 
+static enum err ambiguous(const struct undelete_search *s, const struct deleted *last,
+                          const struct deleted *earlier, struct err_ctx *ec)
+{
+    return err_set(ec, ERR_INVALID,
+                   "%s was deleted more than once: give --uid %.8s for the last deletion, or "
+                   "an earlier one from the list, such as --uid %.8s",
+                   s->pattern, meta_uid(last->was.object), meta_uid(earlier->was.object));
+}
+
 /* Chooses the deletion that the user means, or leaves *out NULL if none matches. If a name was
  * deleted several times, the last deletion may be that of an empty substitute, which the user
  * removed to make way for the original. So it is chosen only if all earlier ones have been undone.
@@ -160,13 +169,30 @@ static enum err choose(const struct undelete_search *s, const struct deletions *
         }
         *out = item;
     }
-    if (earlier != NULL) {
-        return err_set(ec, ERR_INVALID,
-                       "%s was deleted more than once: give --uid %.8s for the last deletion, or "
-                       "an earlier one from the list, such as --uid %.8s",
-                       s->pattern, meta_uid((*out)->was.object), meta_uid(earlier->was.object));
+    return earlier != NULL ? ambiguous(s, *out, earlier, ec) : OK;
+}
+
+/* Applies the rule of choose to the deletions before `start`, where the search for `root` has
+ * stopped. A substitute is created soon after the deletion of its original, so this reads from the
+ * last backup before the creation of `root`, if there is one. */
+static enum err check_earlier(const struct undelete_search *s, const struct deleted *root,
+                              int64_t start, struct err_ctx *ec)
+{
+    enum err e =
+        change_history_earlier_start(s->change_history, MIN(root->was.created, start), &start, ec);
+    struct deletions found = {0};
+    if (e == OK) {
+        e = read_after(s, start, s->namespace, (struct deletions){.pattern = s->pattern}, &found,
+                       ec);
     }
-    return OK;
+    DICT_EACH_VALUE (const struct deleted, item, &found.all) {
+        if (item->was.created < root->was.created && item->returned_as == NULL) {
+            return ambiguous(s, root, item, ec);
+        }
+    }
+    return e == ERR_END ? OK
+                        : err_wrap(ec, e, "look for an earlier deletion, unless --uid is %.8s",
+                                   meta_uid(root->was.object));
 }
 
 static enum err not_found(const struct undelete_search *s, const char *reach, struct err_ctx *ec)
@@ -229,6 +255,9 @@ static enum err read_named(const struct undelete_search *s, int64_t *start, stru
             e = root != NULL ? OK : not_found(s, ec->text, ec);
             break;
         }
+    }
+    if (e == OK && root != NULL && s->uid[0] == '\0' && s->since == NULL) {
+        e = check_earlier(s, root, *start, ec);
     }
     if (e == OK && root != NULL) {
         e = read_after(s, *start, root->name.namespace, (struct deletions){.root = root}, out, ec);
@@ -296,6 +325,13 @@ const char *undelete_find(const struct undelete_search *search, struct deletions
     struct err_ctx ec = {{0}};
     int64_t start = 0;
     enum err e = (search->revisions != NULL ? read_span : read_named)(search, &start, out, &ec);
+    if (e == OK && search->since != NULL && out->root->in_gap) {
+        /* A backup within the gap may have a later state, or even the log of the deletion. */
+        struct undelete_search newest_first = *search;
+        newest_first.since = NULL;
+        newest_first.uid = meta_uid(out->root->was.object);
+        e = read_named(&newest_first, &start, out, &ec);
+    }
     e = e == OK ? read_around(search, start, out, &ec) : e;
     update_time(search);
     return e == OK ? NULL : str_copy(search->arena, ec.text);

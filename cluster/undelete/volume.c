@@ -152,6 +152,11 @@ void undelete_judge_volume(struct undelete_plan *plan, struct undelete_step *ste
     } else {
         judge_with_claim(plan, step, view);
     }
+    /* The plan shows no risk for the volume of a withheld claim, so accepting the claim covers it. */
+    if (step->verdict == STEP_CREATE && step->may_be_stale &&
+        (step->claim == NULL || !step->claim->is_accepted)) {
+        undelete_decide(plan, step, STEP_UNSAFE, UNDELETE_UNPROVEN_NOTE);
+    }
     const char *node = undelete_node_path(plan->arena, step->live);
     if (node != NULL && step->verdict == STEP_DONE) {
         /* Use the answer if there is one. Only undelete_apply waits for it. */

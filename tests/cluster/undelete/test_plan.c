@@ -47,6 +47,10 @@
     "[/a.b/things/s/t, " THING("metadata: {finalizers: [" finalizer "]}") ", " THING(              \
         "marked: 1") "], " changes ", [/a.b/things/s/t, " THING("marked: 1") ", ~]"
 #define SECRET "[/secrets/s/x, {uid: x, data: old}, ~]"
+#define LINGERING                                                                                  \
+    "[/secrets/s/x, {uid: x, data: old}, {uid: x, marked: 1, data: old}], "                        \
+    "[/secrets/s/x, {uid: x, marked: 1, data: old}, {uid: x, marked: 1, data: new}], "             \
+    "[/secrets/s/x, {uid: x, marked: 1, data: new}, ~]"
 #define USER                                                                                       \
     "[/deployments/s/w, {uid: w, spec: {template: {spec: {volumes: [{secret: {secretName: "        \
     "x}}]}}}}, ~]"
@@ -64,7 +68,8 @@ static const struct row {
     size_t named;
     const char *status;              /* the exit status if all writes succeed */
     const char *written, *unwritten; /* in the JSON of the bodies and last patches */
-    bool is_gap, is_span, is_old_server, with_access;
+    uint64_t pause_ms;               /* before each change; 0: their times are unknown */
+    bool is_gap, has_later_gap, is_span, is_old_server, with_access;
 } rows[] = {
     {"guards precede workloads, and limits follow what they might refuse",
      IN_NAMESPACE("[/deployments/s/w, {uid: w}, ~], [/resourcequotas/s/q, {uid: q}, ~], "
@@ -160,12 +165,38 @@ static const struct row {
     {"a gap hides whether a claim got a volume",
      "[/namespaces/s, {uid: s}, ~], [/persistentvolumeclaims/s/c, {uid: c}, ~], "
      "[/deployments/s/w, {uid: w}, ~]",
-     .plan = "create s, blocked c, blocked w", .is_gap = true},
+     .plan = "create s, blocked c, blocked w", .is_gap = true, .accept = "unproven"},
     {"a gap has no order, and hides the end of a Job",
      OWNER "[/secrets/s/a, {uid: a, owners: [{uid: b}]}, ~], [/secrets/s/z, {uid: z}, ~], "
            "[/secrets/s/b, {uid: b, owners: [{uid: o}]}, ~], "
            "[/jobs/s/j, {uid: j, owners: [{uid: o}]}, ~]",
-     HERE, .plan = "create o, create a, create b, unsafe j, other z", .is_gap = true},
+     HERE, .plan = "create o, create a, create b, unsafe j, other z", .is_gap = true,
+     .accept = "unproven"},
+    {"a gap hides the last password", SECRET, HERE, .plan = "unsafe x", .is_gap = true,
+     .status = "1"},
+    {"unless the old one is accepted", SECRET, HERE, .plan = "create x", .is_gap = true,
+     .accept = "secret/x", .status = "0"},
+    {"accepting a namespace accepts nothing in it", IN_NAMESPACE(SECRET ", " USER),
+     .plan = "create s, unsafe x, unsafe w", .is_gap = true, .accept = "ns/s", .status = "1"},
+    {"an accepted object waits for its namespace", IN_NAMESPACE(SECRET),
+     .plan = "unsafe s, blocked x", .is_gap = true, .accept = "secret"},
+    {"a later gap may hide a newer password", SECRET, HERE, .plan = "unsafe x",
+     .has_later_gap = true, .status = "1"},
+    {"a newer object with an unproven password is no substitute", SECRET, LIVE_SECRET("old"),
+     .plan = "taken x", .is_gap = true, .status = "1"},
+    {"accepting a gap settles no conflict", SECRET, LIVE_SECRET("new"), .plan = "taken x",
+     .is_gap = true, .accept = "unproven", .status = "1"},
+    {"a gap hides a volume's last policy", "[/persistentvolumes/v, " VOLUME("Retain", "c") ", ~]",
+     .plan = "unsafe v", .is_gap = true, .status = "1"},
+    {"an accepted claim brings its volume", CLAIM "[/persistentvolumes/v, " LOCAL ", ~]",
+     HERE NODE("v"), .plan = "create c, create v", .is_gap = true, .accept = "pvc/c"},
+    {"a password that changed long after the mark is not dropped unasked", LINGERING, HERE,
+     .plan = "unsafe x", .pause_ms = 61000, .status = "1"},
+    {"nor long after the mark of its namespace",
+     IN_NAMESPACE("[/secrets/s/x, {uid: x, data: old}, {uid: x, data: new}], " SECRET),
+     .plan = "create s, unsafe x", .pause_ms = 61000},
+    {"a prompt change is a controller's cleanup", LINGERING, HERE, .plan = "create x",
+     .pause_ms = 20000, .written = "old"},
 
     {"a custom resource has its status in its first write", THING_GOES, DEFINED, .plan = "create t",
      .written = "Done", .unwritten = "unfinished"},
@@ -184,7 +215,7 @@ static const struct row {
      THING_GOES "[/pods/s/p, {uid: p, " OF_THING ", status: {phase: Succeeded}}, ~]", DEFINED,
      .plan = "leave p, unsafe t", .status = "1"},
     {"a gap hides what an operator has done", THING_GOES, DEFINED, .plan = "unsafe t",
-     .is_gap = true},
+     .is_gap = true, .accept = "unproven"},
     {"an old server gets neither", THING_GOES ITS_JOB, DEFINED, .plan = "unsafe j, unsafe t",
      .is_old_server = true},
     {"a stopped operator would still miss its Job", THING_GOES ITS_JOB, DEFINED,
@@ -261,7 +292,7 @@ static const struct row {
     {"nor an object that is named", IN_NAMESPACE(SECRET), NEW_TEAM, .named = 1,
      .plan = "blocked x, other s"},
     {"nor after a gap", SECRET ", [/namespaces/s, {uid: s}, {uid: z}]", NEW_TEAM,
-     .plan = "blocked x, other s", .is_gap = true},
+     .plan = "blocked x, other s", .is_gap = true, .accept = "unproven"},
     {"unless it is accepted", IN_NAMESPACE(SECRET), NEW_TEAM, .accept = "ns/s",
      .plan = "leave s, create x", .status = "0"},
     {"a new password stops a workload", USER ", " SECRET, LIVE_SECRET("new"),
@@ -323,10 +354,12 @@ static struct object_change change_of(struct arena *a, const struct val *line)
 static void fold(const struct row *row, const struct val *history, struct deletions *d)
 {
     int64_t revision = 1000;
-    d->gap_last = row->is_gap ? revision : 0;
+    uint64_t time_ms = 0;
+    d->gap_last = row->is_gap ? revision : row->has_later_gap ? 2 * revision : 0;
     VAL_EACH (line, history) {
         struct object_change change = change_of(d->arena, line);
         change.revision = revision;
+        change.time_ms = time_ms += row->pause_ms;
         revision += !row->is_gap;
         deletions_add(d, d->arena, &change);
     }

@@ -10,11 +10,12 @@ import subprocess
 import time
 import unittest
 import unittest.mock
+import urllib.parse
 
 from rigs import raw_store
 from rigs.harness import Plane, wait_for
 from rigs.kms_plugin import Plugin
-from rigs.undeleting import Server
+from rigs.undeleting import ARCHIVE, Server
 from fixtures.bucket import S3Server, age_keygen
 
 SHOP = "/api/v1/namespaces/shop"
@@ -241,9 +242,71 @@ class Undelete(unittest.TestCase):
         self.server.compact()
         self.assertIn("found no deletion", self.undelete("secret/db", "-n", "shop", status=1))
         self.assertRegex(self.undelete("--from", backup), " 1  secret/db -n shop\n\nNo log has")
-        said = self.undelete("secret/db", "-n", "shop", "--from", backup, "--apply")
-        self.assertRegex(said, "(?s)as of the backup.*2 of 2 objects")
+        words = "secret/db", "-n", "shop", "--from", backup, "--apply"
+        self.assertRegex(self.undelete(*words, status=1), "(?s)as of the backup.*withhold +secret")
+        self.assertIsNone(self.get(secret))
+        self.assertIn("1 of 2 objects", self.undelete(*words, "--accept=secret/db", status=1))
+        self.assertIn("2 of 2 objects", self.undelete(*words, "--accept=unproven"))
         self.assertEqual(self.get(secret)["data"], {"k": PASSWORD})
+
+    def test_a_lost_log_withholds_what_went_before_it_and_not_what_went_after(self):
+        def next_log():
+            known = set(folder.glob("*.log.zst"))
+            return min(wait_for(lambda: set(folder.glob("*.log.zst")) - known, "a backup"))
+
+        self.start("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")
+        folder = pathlib.Path(self.server.dir, "store/backups")
+        early, late = f"{SHOP}/configmaps/early", f"{SHOP}/configmaps/late"
+        self.make(early, data={"k": "old"})
+        since = self.make(late, data={"k": "old"})["metadata"]["resourceVersion"]
+        self.delete(early)
+        next_log()
+        lost = next_log()
+        self.make(early, data={"k": "new"})
+        self.delete(early)
+        self.api.ok("PATCH", late, {"data": {"k": "new"}})
+        self.server.compact()
+        next_log()
+        kept = next_log()
+        next_log()
+        self.delete(late)
+        self.server.compact()
+        for backup in sorted(folder.glob("*.zst")):
+            if lost.name.split(".")[0] <= backup.name < kept.name.split(".")[0]:
+                backup.unlink()
+        self.assertRegex(self.undelete("cm/early", "-n", "shop", "--apply", status=1),
+                         "withhold +configmap/early -n shop: no log proves")
+        self.undelete("cm/late", "-n", "shop", f"--since={since}", "--apply")
+        self.assertEqual(self.get(late)["data"], {"k": "new"})
+
+    def test_a_substitute_does_not_return_unasked_after_a_compaction(self):
+        self.start(*ARCHIVE)
+        wait_for(lambda: list(pathlib.Path(self.server.dir).glob("store/backups/*.db.zst")))
+        path, words = f"{SHOP}/configmaps/db", ("cm/db", "-n", "shop", "--apply")
+        uid = self.make(path, data={"k": "original"})["metadata"]["uid"][:8]
+        self.delete(path)
+        self.make(path, data={"k": "substitute"})
+        self.server.compact()
+        self.delete(path)
+        self.assertIn(f"such as --uid {uid}", self.undelete(*words, status=1))
+        self.undelete(*words, "--uid", uid)
+        self.assertEqual(self.get(path)["data"], {"k": "original"})
+
+    def test_a_listed_object_can_be_pasted_into_a_shell(self):
+        self.start()
+        roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/shop/roles"
+        names = ["x;touch ran $(touch ran)", "'`touch ran`'\"", "a\\';touch ran;\x1b\n'"]
+        for name in names:
+            self.api.ok("POST", roles, {"metadata": {"name": name}})
+            self.api.ok("DELETE", f"{roles}/{urllib.parse.quote(name)}")
+        listed = re.findall(r"(?m) 0  (.*)$", self.undelete())
+        self.assertTrue(all(words.isprintable() for words in listed), listed)
+        for words in listed:
+            subprocess.run(["bash", "-c", f'"$@" {words} --with-access --apply', "-",
+                            *self.server.line("undelete")],
+                           cwd=self.plane.dir, check=True, capture_output=True)
+        self.assertCountEqual([role["metadata"]["name"] for role in self.get(roles)["items"]], names)
+        self.assertFalse(os.path.exists(f"{self.plane.dir}/ran"))
 
     def test_a_search_through_many_backups_reads_each_log_a_few_times(self):
         def logs():

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "api/kube/object/words.h"
-#include "base/quote.h"
 #include "base/shell_word.h"
 #include "cluster/undelete/server.h"
 #include "tools/pintle-kube/cluster/commands.h"
@@ -20,21 +19,9 @@ static const char *const verdict_words[] = {
     [STEP_BLOCKED] = "blocked",  [STEP_UNSAFE] = "withhold",
 };
 
-/* Names and refusals are users' text. */
-static const char *escaped(struct arena *a, const char *text)
-{
-    struct bytes out = {0};
-    const char **parts = str_split(a, text, '"');
-    STRINGS_EACH (part, parts) {
-        bytes_add_str(&out, part != parts ? "\"" : "");
-        quote_text(&out, slice_str(*part));
-    }
-    return str_take_bytes(a, &out);
-}
-
 static void check(struct arena *a, const char *error)
 {
-    options_check(error != NULL ? escaped(a, error) : NULL);
+    options_check(error != NULL ? undelete_printable(a, error) : NULL);
 }
 
 static const char *time_of(struct arena *a, const struct deleted *item)
@@ -52,9 +39,9 @@ static void print_list(struct arena *a, const struct deletions *found, const cha
         bool is_first = item->tie == TIE_NONE || item->tie == TIE_UNKNOWN;
         const char *state = item->removed == 0 ? " (still being deleted)" : "";
         if (namespace != NULL ? str_eq(item->name.namespace, namespace) : is_first) {
-            printf(ROW, time_of(a, item), escaped(a, meta_uid(item->was.object)),
+            printf(ROW, time_of(a, item), undelete_printable(a, meta_uid(item->was.object)),
                    str_printf(a, "%zu", item->n_taken),
-                   escaped(a, undelete_name_text(a, item->name)),
+                   undelete_printable(a, undelete_name_text(a, item->name)),
                    item->returned_as != NULL ? " (brought back)" : state);
         }
     }
@@ -73,23 +60,25 @@ static void print_heading(struct arena *a, const struct deletions *deletion)
         printf("Deletions in the revisions %" PRId64 " to %" PRId64 ":\n", deletion->span.first,
                deletion->span.last);
     } else {
-        printf("Deletion of %s (%s, UID %.8s):\n", escaped(a, undelete_name_text(a, root->name)),
-               time_of(a, root), escaped(a, meta_uid(root->was.object)));
+        printf("Deletion of %s (%s, UID %.8s):\n",
+               undelete_printable(a, undelete_name_text(a, root->name)), time_of(a, root),
+               undelete_printable(a, meta_uid(root->was.object)));
     }
     if (deletion->gap_last >= root->began) {
-        printf("Warning: no log has the revisions %" PRId64 " to %" PRId64
-               ". What was deleted then is as of the backup\nat revision %" PRId64
-               ", and returns even if it was deleted on purpose, or after an earlier undelete.\n"
-               "What was created after that backup is missing.\n",
-               deletion->gap_after + 1, deletion->gap_last, deletion->gap_after);
+        printf(
+            "No log has the revisions %" PRId64 " to %" PRId64
+            ". What was deleted then is as of the backup at revision\n%" PRId64
+            ", and may have been deleted on purpose. What was created, changed or undeleted then "
+            "is\nmissing. `--accept " UNDELETE_ACCEPT_UNPROVEN "` accepts that for all objects.\n",
+            deletion->gap_after + 1, deletion->gap_last, deletion->gap_after);
     }
 }
 
 static const char *described(struct arena *a, const struct undelete_step *step)
 {
-    return escaped(a,
-                   str_printf(a, "%s%s%s", undelete_name_text(a, step->name),
-                              step->notes->len > 0 ? ": " : "", words_join(a, step->notes, "; ")));
+    return undelete_printable(a, str_printf(a, "%s%s%s", undelete_name_text(a, step->name),
+                                            step->notes->len > 0 ? ": " : "",
+                                            words_join(a, step->notes, "; ")));
 }
 
 static const char *line_of(struct arena *a, const struct undelete_step *step)
@@ -124,7 +113,7 @@ static void print_others(const struct program *p, const struct undelete_plan *pl
     const struct undelete_span span = undelete_wider_span(plan, deletion);
     printf("One plan for all of them: pintle-kube undelete --revisions %" PRId64 "-%" PRId64 "%s%s",
            span.first, span.last, span.namespace[0] != '\0' ? " -n " : "",
-           escaped(a, span.namespace));
+           span.namespace[0] != '\0' ? shell_word(a, span.namespace) : "");
     print_source_flags(p);
     putchar('\n');
 }
@@ -136,7 +125,8 @@ static void apply(struct program *p, struct undelete_api *api, struct undelete_p
     (void)fflush(stdout); /* a run that is killed has shown its plan */
     const char *error = undelete_apply(api, plan);
     if (error != NULL) {
-        options_fail("%s; run the same command again to finish", escaped(p->arena, error));
+        options_fail("%s; run the same command again to finish",
+                     undelete_printable(p->arena, error));
     }
     printf("\n%zu of %u objects are back.\n", undelete_plan_count(plan, STEP_DONE), plan->steps.n);
     DICT_EACH_VALUE (const struct undelete_step, step, &plan->steps) {
@@ -152,7 +142,7 @@ static void apply(struct program *p, struct undelete_api *api, struct undelete_p
         printf(
             "Not everything is back. Do what an object's line says, or leave it out with --skip. "
             "Then run this again%s%.8s.\n",
-            uid[0] != '\0' ? " with --uid " : "", escaped(p->arena, uid));
+            uid[0] != '\0' ? " with --uid " : "", undelete_printable(p->arena, uid));
     }
 }
 
