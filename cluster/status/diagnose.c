@@ -44,6 +44,7 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_BACKUP_MISSED] = "backup-missed",
     [FAULT_NO_BACKUP] = "no-backup",
     [FAULT_BACKUP_SPACE] = "backup-space",
+    [FAULT_NO_UNDO_LOG] = "no-undo-log",
     [FAULT_DNS_UNSERVED] = "dns-unserved",
     [FAULT_ROTATION_WAITS] = "rotation-waits",
     [FAULT_BUCKET_LAGS] = "bucket-lags",

@@ -1,4 +1,5 @@
 /* diagnose_server.c - what is wrong with a server that reports. Ages are by its own clock. */
+#include "base/size.h"
 #include "base/string_list.h"
 #include "cluster/status/diagnose_internal.h"
 
@@ -6,6 +7,24 @@
 #define BACKUP_AGE_MAX_S (25 * INT64_C(3600))
 #define BACKUP_GRACE_S 3600           /* for a backup that is under way */
 #define TIME_MAX_S (INT64_C(1) << 48) /* a later time in a report counts as unknown */
+
+static void check_undo_log(struct diagnoser *d, const char *host, const struct local_backups *b)
+{
+    if (!b->lacks_undo_log || diagnosis_has(d, FAULT_DISK_FULL, host) ||
+        diagnosis_has(d, FAULT_NO_BACKUP, host) || diagnosis_has(d, FAULT_BACKUP_SPACE, host)) {
+        return;
+    }
+    if (b->undo_missing_bytes > 0) {
+        diagnosis_add_act(d, FAULT_NO_UNDO_LOG, host,
+                          "the server has no room for the log that `undelete` needs",
+                          str_printf(d->arena, "free more than %s on the disk of %s",
+                                     SIZE_TEXT(b->undo_missing_bytes), b->directory));
+    } else {
+        ADD_FAULT(d, FAULT_NO_UNDO_LOG, host,
+                  "the server has repeatedly lost the log that `undelete` needs",
+                  .steps = {{FIX_WAIT, .text = "it begins a new one, within an hour"}});
+    }
+}
 
 static void check_backups(struct diagnoser *d, const struct host_row *row, int64_t now_s)
 {
@@ -40,6 +59,7 @@ static void check_backups(struct diagnoser *d, const struct host_row *row, int64
                                    "to another disk, mount that there and restart the server",
                                    "of each server with --store-flag=--quota-backend-bytes=N"));
     }
+    check_undo_log(d, row->name, &backups);
 }
 
 static void check_api(struct diagnoser *d, const struct host_row *row)

@@ -95,6 +95,8 @@ enum fault_kind {
     FAULT_NO_BACKUP,
     /* A disk is too small for the backups and the store's quota, so fewer backups are kept. */
     FAULT_BACKUP_SPACE,
+    /* A server keeps no log for `undelete`, although `log-archive` has not been disabled. */
+    FAULT_NO_UNDO_LOG,
 
     /* --- diagnose_bucket.c --- */
 

@@ -79,6 +79,8 @@ static const struct shape_member backups_shape[] = {
     {SHAPE(struct local_backups, oldest_s, "oldestSnapshot", SHAPE_INT)},
     {SHAPE(struct local_backups, newest_s, "newestSnapshot", SHAPE_INT)},
     {SHAPE(struct local_backups, missing_bytes, "missingBytes", SHAPE_INT)},
+    {SHAPE(struct local_backups, lacks_undo_log, "lacksUndoLog", SHAPE_BOOL)},
+    {SHAPE(struct local_backups, undo_missing_bytes, "undoMissingBytes", SHAPE_INT)},
     {0},
 };
 

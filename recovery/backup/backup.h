@@ -33,6 +33,9 @@ struct backup_config {
     bool archives_log;
     /* Keep a best-effort log in spare disk space (undo_log.h). Ignored if archives_log is set. */
     bool keeps_undo_log;
+    /* Gives the share of the disk that has to stay free, or this host evicts pods. It is called with
+     * `attach_arg` on the backup thread. If it is NULL, UNDO_EVICTION_SHARE is assumed. */
+    double (*eviction_share)(void *arg);
     uint64_t scrub_interval_ms; /* of the store's scrub; 0: backups are not scrubbed either */
     uint64_t scrub_bytes_per_s; /* 0: no limit */
     /* Is told of new frames and snapshots, for upload to a bucket. May be NULL. Needs

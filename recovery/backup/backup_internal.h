@@ -112,9 +112,10 @@ struct backup {
     bool is_saving;
     bool lacks_attachment; /* the newest snapshot was saved without its attachment */
     struct {
-        uint64_t log_bytes, n_extra;
-        uint64_t saved_ms; /* when the last extra snapshot was begun, or the thread started */
-        bool is_saving, lacks_room;
+        uint64_t n_extra;
+        uint64_t saved_ms;      /* when the last extra snapshot was begun, or the thread started */
+        uint64_t missing_bytes; /* as in the report */
+        bool is_saving, is_absent;
     } undo;
     /* Shared between threads. A flag is set under the lock before `wake` is signalled. */
     atomic_bool stopping, answered, is_requested, is_behind;
@@ -130,11 +131,6 @@ struct backup {
 static inline bool logs_for_undo(const struct backup *b)
 {
     return b->config.keeps_undo_log && !b->config.archives_log;
-}
-
-static inline struct undo_disk disk_of(const struct backup *b)
-{
-    return undo_disk_of(b->config.folder.path, member_engine(b->member));
 }
 
 static inline uint64_t wall_ms(void)
@@ -222,6 +218,8 @@ void backup_scrub_close(struct backup *b);
 
 /* --- backup_undo.c --- */
 
+/* Measures the disk of the backups. If that fails, the disk counts as full. */
+struct undo_disk backup_undo_disk(struct backup *b);
 /* Closes and removes an undo log. `i` is PREVIOUS or NEWEST. */
 void backup_undo_drop(struct backup *b, size_t i, const char *reason);
 /* Frees `bytes` and enforces the budget, as retention_trim_undo does. If the member keeps neither an

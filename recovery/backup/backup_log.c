@@ -166,9 +166,10 @@ static enum err write_pending_to(struct backup *b, size_t i, const struct log_fr
 {
     struct open_log *log = &b->log.files[i];
     if (logs_for_undo(b)) {
-        enum err e = undo_must_stop(disk_of(b)) ? err_set(ec, ERR_NO_DISK, "the disk is short")
-                                                : append(b, log, bytes_slice(&b->log.pending), ec);
-        b->undo.log_bytes += frame->bytes;
+        enum err e = undo_must_stop(backup_undo_disk(b))
+                         ? err_set(ec, ERR_NO_DISK, "the disk is short")
+                         : append(b, log, bytes_slice(&b->log.pending), ec);
+        b->room.sizes.undo_bytes += frame->bytes;
         if (e != OK) {
             backup_undo_drop(b, i, ec->text);
         }

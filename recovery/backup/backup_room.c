@@ -117,7 +117,8 @@ struct budget backup_room_budget(struct backup *b)
                                            .is_shared = b->room.is_shared,
                                            .store_bytes = file_bytes,
                                            .copy_bytes = b->room.is_shared ? copy_bytes(b) : 0,
-                                           .quota_bytes = quota_bytes});
+                                           .quota_bytes = quota_bytes,
+                                           .undo_bytes = b->room.sizes.undo_bytes});
     budget.bytes = recent_peak(b, budget.bytes);
     return budget;
 }

@@ -93,7 +93,7 @@ static enum err check_room(struct backup *b, enum backup_kind kind, struct err_c
     uint64_t disk_bytes = backup_room_budget(b).disk_bytes;
     uint64_t free_bytes = disk_bytes - MIN(disk_bytes, backup_room_held(b));
     if (b->undo.is_saving ||
-        (b->undo.log_bytes > 0 ? free_bytes : backup_room_obtainable(b, kind)) >= guess) {
+        (b->room.sizes.undo_bytes > 0 ? free_bytes : backup_room_obtainable(b, kind)) >= guess) {
         return OK;
     }
     if (b->room.sample.measured_ms == 0 || now_ms() > b->room.sample.measured_ms + MEASURED_MS) {
@@ -219,7 +219,7 @@ static enum err write_backup(struct backup *b, const char *stem, enum backup_kin
     label.has_log = b->config.archives_log;
     label.unconfirmed = kind == BACKUP_UNCONFIRMED;
     enum err e = OK;
-    if (label.has_log || (logs_for_undo(b) && undo_shortage(disk_of(b)) == 0)) {
+    if (label.has_log || (logs_for_undo(b) && undo_shortage(backup_undo_disk(b)) == 0)) {
         e = backup_log_begin(b, stem, label, ec);
     }
     if (e != OK && logs_for_undo(b)) {

@@ -191,6 +191,8 @@ void backup_watch(struct backup *b, bool is_urgent)
     report.budget_bytes = MIN(budget.bytes, budget.disk_bytes);
     report.missing_bytes = missing_bytes(b, budget);
     report.shares_disk = b->room.is_shared;
+    report.lacks_undo_log = b->undo.is_absent;
+    report.undo_missing_bytes = b->undo.is_absent ? b->undo.missing_bytes : 0;
     pthread_mutex_lock(&b->lock);
     b->report = report;
     pthread_mutex_unlock(&b->lock);

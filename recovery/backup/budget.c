@@ -23,7 +23,7 @@ static uint64_t reserved_bytes(const struct budget_input *in)
 struct budget budget_make(const struct budget_input *in)
 {
     uint64_t disk = less(in->held_bytes + MIN(in->free_bytes, BYTES_MAX), BUDGET_FREE_BYTES_MIN);
-    uint64_t room = less(disk, in->is_shared ? reserved_bytes(in) : 0);
+    uint64_t room = less(disk + in->undo_bytes, in->is_shared ? reserved_bytes(in) : 0);
     uint64_t log_min = MAX(in->snapshot_bytes / 4, BUDGET_LOG_BYTES_MIN);
     uint64_t least = 2 * (in->snapshot_bytes + log_min);
     uint64_t bytes = MAX(room, least);

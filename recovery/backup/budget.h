@@ -1,7 +1,7 @@
 /* budget.h - how much disk space a member's backups may take, and which of them give way.
  *
  * What        One number of bytes covers the member's snapshots and archived logs. README.md gives
- *             the reasons. Undo logs have a smaller budget of their own (undo_log.h).
+ *             the reasons. Undo logs have further limits (undo_log.h).
  * Callers     backup_room.c, retention.c.
  * Thread      any: the functions are pure.
  */
@@ -28,6 +28,7 @@ struct budget_input {
     uint64_t store_bytes;     /* of the store's file */
     uint64_t copy_bytes;      /* of a copy of it that is being made */
     uint64_t quota_bytes;     /* INT64_MAX: there is no quota */
+    uint64_t undo_bytes;      /* of undo logs, which are not in `held_bytes` and give way */
 };
 
 struct budget {

@@ -36,6 +36,9 @@ struct backup_report {
      * or the backups are so small that this does not cut them short. */
     uint64_t missing_bytes;
     bool shares_disk; /* with the store */
+    /* An undo log is wanted, but none is being written or about to begin. */
+    bool lacks_undo_log;
+    uint64_t undo_missing_bytes; /* the free space that a new one lacks; 0: it only pauses */
 };
 
 #endif

@@ -347,6 +347,7 @@ struct retention_sizes retention_sizes(struct retention *r)
     uint64_t scheduled_bytes = 0; /* of the last own backup */
     for (size_t i = 0; i < r->catalog.n; i++) {
         struct catalog_entry *entry = &r->catalog.entries[i];
+        sizes.undo_bytes += promises_no_log(entry) ? log_bytes_of(entry) : 0;
         if (retention_owns(r, entry)) {
             uint64_t bytes = (uint64_t)entry->file.st_size;
             sizes.held_bytes += bytes + (promises_no_log(entry) ? 0 : log_bytes_of(entry));

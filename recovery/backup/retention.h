@@ -66,6 +66,7 @@ bool retention_prune(struct retention *r, uint64_t read_bytes_max);
 /* The sizes of the own backups, without undo logs, as struct budget_input has them. */
 struct retention_sizes {
     uint64_t held_bytes, scheduled_bytes;
+    uint64_t undo_bytes; /* of all undo logs in the folder */
 };
 
 struct retention_sizes retention_sizes(struct retention *r);

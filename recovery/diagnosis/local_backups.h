@@ -35,6 +35,8 @@ struct local_backups {
     struct local_span spans[LOCAL_SPANS_MAX]; /* oldest first */
     size_t n_spans;
     int64_t n_earlier_spans, missing_bytes;
+    bool lacks_undo_log; /* only pintle-kube reports these two */
+    int64_t undo_missing_bytes;
 };
 
 /* What is to be believed of a report. One without a directory is zeroed, one that is not known

@@ -541,14 +541,19 @@ class UndoLog(Case):
         self.cluster.wait_until(lambda: "backup failed" in self.member.said(), "a failure")
         self.assertEqual(self.kept(), {extra})
 
-    def test_the_oldest_log_goes_beyond_a_twentieth_of_the_disk(self):
+    def test_the_oldest_log_goes_when_the_logs_exceed_their_budget(self):
+        def used_mib():
+            return shutil.disk_usage(self.folder).used // MIB
+
         self.start(*self.FLAGS)
-        for count in 1, 2:
-            self.wait_saved(count)
-            self.put_noise(8)
-        first, second = self.saved()[:2]
-        self.cluster.wait_until(lambda: not first.exists(), "a removal")
+        first = self.wait_saved()
+        while first.exists():  # the logs get half of the spare room, which is about 20 MiB here
+            before = used_mib()
+            self.put_noise(1)
+            self.cluster.wait_until(lambda: used_mib() != before, "the entry")
+        second = self.saved()[1]
         self.assertEqual([log_of(path).exists() for path in (first, second)], [False, True])
+        self.assertNotIn("dropped the undo log", self.member.said())
         self.assert_no_failure()
 
     def test_switching_it_off_erases_no_promised_log(self):

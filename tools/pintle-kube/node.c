@@ -2,6 +2,7 @@
 #include "tools/pintle-kube/node.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
@@ -25,6 +26,8 @@
 #include "node/kubelet/host/systemd.h"
 #include "node/kubelet/housekeeping/halt.h"
 #include "node/kubelet/housekeeping/image_folder.h"
+#include "node/kubelet/housekeeping/stats.h"
+#include "node/kubelet/housekeeping/thresholds.h"
 #include "node/kubelet/network/cni_file.h"
 #include "node/kubelet/network/dns_memory.h"
 #include "node/kubelet/network/pod_network.h"
@@ -229,6 +232,22 @@ static struct name_server_config dns_config_of(struct program *p, struct kube_cl
     };
 }
 
+/* The highest threshold for free disk space, as millionths of the disk with the server's backups. A
+ * share stays on the safe side if that disk is enlarged. */
+static int64_t eviction_ppm(struct program *p, const struct node_config *settings)
+{
+    const char *backups = datadir_path(p->arena, &p->host, DATADIR_BACKUPS);
+    int64_t size = MAX(node_stats_of_disk(path_nearest(p->arena, backups)).size.bytes, 1);
+    const struct thresholds all = thresholds_of(settings->config);
+    int64_t bytes = 0;
+    for (const struct threshold *row = all.rows; row < all.rows + all.n; row++) {
+        if (row->signal == SIGNAL_NODE_BYTES || row->signal == SIGNAL_IMAGE_BYTES) {
+            bytes = MAX(bytes, threshold_value(row->limit, size));
+        }
+    }
+    return (int64_t)((double)MIN(bytes, size) / (double)size * 1e6);
+}
+
 /* The flags may have changed by the time of the cleanup, so the trace says where to clean. A node that
  * someone else starts is not the supervisor's to clean up. */
 static void leave_trace(struct program *p, const struct node_config *settings)
@@ -242,6 +261,7 @@ static void leave_trace(struct program *p, const struct node_config *settings)
     val_set_str(a, trace, "root-dir", settings->root_dir);
     val_set_str(a, trace, "cni-conf-dir", flag_text(p->flags, OPT_CNI_CONF_DIR));
     val_carry(a, trace, settings->config, RUNTIME_ENDPOINT);
+    val_set_int(a, trace, NODE_TRACE_EVICTION, eviction_ppm(p, settings));
     const char *error =
         datadir_update(a, &p->host, DATADIR_NODE_TRACE, kube_json_encode(a, trace, NULL));
     if (error != NULL) { /* a node with a full disk has to start too */

@@ -11,6 +11,9 @@
 
 #include "tools/pintle-kube/program.h"
 
+/* In DATADIR_NODE_TRACE: the millionths of a disk that have to be free, or the node evicts pods. */
+#define NODE_TRACE_EVICTION "evicts-below-ppm"
+
 extern const struct kube_command node_command;
 extern const struct option_group server_node_options;
 

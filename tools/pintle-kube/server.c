@@ -10,6 +10,7 @@
 
 #include "api/etcd/metrics_page.h"
 #include "api/http/watchdog.h"
+#include "api/kube/object/json.h"
 #include "api/kube/write/whole.h"
 #include "api/store/local.h"
 #include "base/container.h"
@@ -35,6 +36,7 @@
 #include "cluster/system/server_user.h"
 #include "cluster/up/act/flags_file.h"
 #include "cluster/up/act/health.h"
+#include "recovery/backup/undo_log.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/control_child.h"
@@ -256,6 +258,22 @@ static void on_destroy(void *arg)
     task_pool_destroy(&guest->program->tasks);
 }
 
+/* On a host of `up`, the node has left its thresholds in its trace, and without a trace no pods run.
+ * The trace of an earlier release lacks them. */
+static double eviction_share(void *arg)
+{
+    struct arena *a = xarena_create(0);
+    const char *unread = NULL; /* then upstream's threshold is assumed */
+    const struct slice text =
+        datadir_read(a, &((const struct guest *)arg)->program->host, DATADIR_NODE_TRACE, &unread);
+    const struct val *ppm = val_get(kube_json_parse(a, text, NULL), NODE_TRACE_EVICTION);
+    double share = ppm != NULL ? (double)MIN(MAX(val_int(ppm, ""), 0), 1000000) / 1e6
+                   : text.len > 0 || unread != NULL ? UNDO_EVICTION_SHARE
+                                                    : 0;
+    arena_destroy(&a);
+    return share;
+}
+
 static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
 {
     struct arena *a = xarena_create(0);
@@ -412,6 +430,7 @@ static void host(struct program *p)
         .destroy = on_destroy,
         .arg = &guest,
         .attach = member.enrolled_name != NULL || uploads ? attach_keys : NULL,
+        .eviction_share = member.enrolled_name != NULL ? eviction_share : NULL,
         .bucket_tick = uploads ? on_bucket_tick : NULL,
         .backup_error = &guest.cluster.backup_error,
         .backup_report = &guest.cluster.backup_report,

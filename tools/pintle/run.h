@@ -32,6 +32,7 @@ struct server_guest {
     /* Gives the data to attach to each scheduled backup, as in struct backup_config. It is called
      * on the thread of those backups. May be NULL. */
     enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
+    double (*eviction_share)(void *arg); /* as in struct backup_config; may be NULL */
     /* Called every second with the state of the uploads to the bucket. Returning true asks for a
      * backup now, because the attachment has changed. If this is NULL, the server refuses
      * --snapshot-url. */

@@ -300,6 +300,7 @@ static void create_backup(struct server *s)
         .keeps_undo_log = flag_yes(flags, OPT_SNAPSHOT_UNDO_LOG),
         .spool = offsite_spool(s->offsite),
         .attach = s->guest != NULL ? s->guest->attach : NULL,
+        .eviction_share = s->guest != NULL ? s->guest->eviction_share : NULL,
         .attach_arg = s->guest != NULL ? s->guest->arg : NULL,
         .log = s->config.log,
         .metrics = s->metrics,

@@ -79,14 +79,17 @@ static void add_backups(struct arena *a, const struct host_server *server,
                         struct server_report *report)
 {
     const struct backup_report *own = &server->backup_report;
-    report->backups = (struct local_backups){.directory = own->directory,
-                                             .is_known = own->is_known,
-                                             .is_none_usable = own->is_none_usable,
-                                             .shares_disk = own->shares_disk,
-                                             .n_snapshots = (int64_t)own->n_backups,
-                                             .oldest_s = own->oldest_s,
-                                             .newest_s = own->newest_s,
-                                             .missing_bytes = (int64_t)own->missing_bytes};
+    report->backups =
+        (struct local_backups){.directory = own->directory,
+                               .is_known = own->is_known,
+                               .is_none_usable = own->is_none_usable,
+                               .shares_disk = own->shares_disk,
+                               .n_snapshots = (int64_t)own->n_backups,
+                               .oldest_s = own->oldest_s,
+                               .newest_s = own->newest_s,
+                               .missing_bytes = (int64_t)own->missing_bytes,
+                               .lacks_undo_log = own->lacks_undo_log,
+                               .undo_missing_bytes = (int64_t)own->undo_missing_bytes};
     /* Just after a start the store has not read the directory, so no backup counts as missed. */
     if (!own->is_known && !is_set(report->backup_error)) {
         return;

@@ -15,7 +15,7 @@
 #define CONDEMNED "_erasing" /* no volume's name has an underscore */
 #define CLOCK_FILE "clock"
 #define TIME_DIGITS 15
-#define FREE_PERCENT_MIN 15 /* the kubelet's default, on which the store's undo log also counts */
+#define FREE_PERCENT_MIN 15 /* upstream's default threshold for images */
 #define LEAD_PERCENT 5      /* of the disk, ahead of every threshold */
 #define LEAD_BYTES_MAX (INT64_C(4) << 30)
 #define FREE_BYTES_MIN (INT64_C(256) << 20)

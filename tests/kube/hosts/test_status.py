@@ -196,6 +196,28 @@ class OneServer(Case):
         self.assertNotIn("lastBackup", a.status()["hosts"][0])
         self.follow(a, "no-backup", self.act("scheduled backup", a, f"umount {HOME}/backups"))
 
+    def test_the_undo_log_stays_until_the_node_would_evict_pods_and_is_then_missed(self):
+        def leave_free(percent):
+            a.sh(f"""cd {HOME}/backups; rm -f junk; sync -f .; fallocate -l $((
+                $(df -B1 --output=avail . | tail -1) - $(df -B1 --output=size . | tail -1)
+                * {percent} / 100)) junk""")
+
+        a = self.host("a", pods=True)
+        a.sh(f"""set -e; truncate -s 8G {self.folder}/card
+            mkfs.ext4 -q -m 0 -O ^has_journal -N 100 {self.folder}/card
+            mount --mkdir -o loop,noinit_itable {self.folder}/card {HOME}/backups""")
+        a.up("'--node-flag=--eviction-hard=nodefs.available<8%'")
+        leave_free(11)
+        log = wait_for(lambda: a.sh(f"ls {HOME}/backups/*.log.zst", None).strip(), "a log")
+        for name in "abc":  # each is archived in a later turn of the backup thread
+            before = a.sh(f"stat -c %s {log}")
+            a.write(name)
+            wait_for(lambda: a.sh(f"stat -c %s {log}") != before, "a longer log")
+        self.assertEqual(a.find_faults("no-undo-log"), [])
+        leave_free(8)
+        self.follow(a, "no-undo-log", self.act("free more than", a, f"rm {HOME}/backups/junk"))
+        wait_for(lambda: ".log.zst" in a.sh(f"ls {HOME}/backups"), "a new log")
+
     @lan.soak
     def test_a_disk_that_is_too_small_for_the_quota_matters_only_if_it_costs_backups(self):
         a, = self.cluster("a", flags=f"--store-flag=--quota-backend-bytes={10 ** 15} "

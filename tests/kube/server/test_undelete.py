@@ -305,7 +305,8 @@ class Undelete(unittest.TestCase):
             subprocess.run(["bash", "-c", f'"$@" {words} --with-access --apply', "-",
                             *self.server.line("undelete")],
                            cwd=self.plane.dir, check=True, capture_output=True)
-        self.assertCountEqual([role["metadata"]["name"] for role in self.get(roles)["items"]], names)
+        back = [role["metadata"]["name"] for role in self.get(roles)["items"]]
+        self.assertCountEqual(back, names)
         self.assertFalse(os.path.exists(f"{self.plane.dir}/ran"))
 
     def test_a_search_through_many_backups_reads_each_log_a_few_times(self):
