@@ -88,6 +88,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, endpoint, "endpoint", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, features, "features", SHAPE_TEXTS), .always = true},
     {SHAPE(struct cluster_record, disabled, "disabled", SHAPE_TEXTS)},
+    {SHAPE(struct cluster_record, declines_log_archive, "declinesLogArchive", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, loops_follow_cores, "loopsFollowCores", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, backup_retention, "backupRetention", SHAPE_TEXT)},
     {SHAPE_OF(struct cluster_record, files, "files", files_shape)},
@@ -154,6 +155,7 @@ void record_switch(struct arena *a, struct cluster_record *record, const char *c
     const char *const *all = join_names(a, record_built_ins(a, record), on, off);
     record->features = join_names(a, all, NULL, RECORD_STANDARD);
     record->disabled = join_names(a, RECORD_STANDARD, NULL, all);
+    record->declines_log_archive |= str_in(RECORD_LOG_ARCHIVE, off);
 }
 
 bool record_is_newer(const struct cluster_record *x, const struct cluster_record *y)

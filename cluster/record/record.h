@@ -23,6 +23,8 @@
 /* Built-ins that are on unless the record says otherwise. Stored records do not list them. */
 #define RECORD_STANDARD STRINGS("kube-proxy", "pod-network")
 
+#define RECORD_LOG_ARCHIVE "log-archive"
+
 #define RECORD_SERVERS_MAX 32u /* including stale entries; a record with more counts as damaged */
 #define CLUSTER_SERVERS_MAX 9u /* with this many servers, no further one can join */
 
@@ -124,6 +126,7 @@ struct cluster_record {
     const char *endpoint;        /* "https://NAME:PORT", or ""; see endpoint.h */
     const char *const *features; /* the built-ins that are on, apart from RECORD_STANDARD */
     const char *const *disabled; /* those of RECORD_STANDARD that are off */
+    bool declines_log_archive;   /* RECORD_LOG_ARCHIVE has been disabled at some time */
     /* Without it, a server of 0.7 has one API thread. Nothing else reads it, so new records have it
      * until 0.9. */
     bool loops_follow_cores;

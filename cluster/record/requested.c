@@ -179,10 +179,20 @@ const char *requested_apply_retention(struct arena *a, const struct requested_se
     return NULL;
 }
 
-bool requested_archive_log(const struct requested_settings *requested,
-                           const struct cluster_record *copy, bool founds_cluster)
+/* Releases before 0.8 did not note that the log was disabled. But they gave a new cluster the log
+ * together with `volume-undo` and a retention, so either of those shows that it was. */
+bool requested_implies_log(const struct cluster_record *record)
 {
-    bool was_on = copy != NULL ? record_has(copy, RECORD_LOG_ARCHIVE) : founds_cluster;
+    return !record_has(record, RECORD_LOG_ARCHIVE) && !record->declines_log_archive &&
+           !record_has(record, "volume-undo") && record->backup_retention[0] == '\0';
+}
+
+bool requested_archive_log(const struct requested_settings *requested,
+                           const struct cluster_record *copy, bool founds_cluster, bool under_up)
+{
+    bool was_on = copy == NULL ? founds_cluster || under_up
+                               : record_has(copy, RECORD_LOG_ARCHIVE) ||
+                                     (under_up && requested_implies_log(copy));
     return (was_on || str_in(RECORD_LOG_ARCHIVE, requested->enable)) &&
            !str_in(RECORD_LOG_ARCHIVE, requested->disable);
 }

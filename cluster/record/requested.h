@@ -13,7 +13,6 @@
 
 #define RECORD_BUILT_INS                                                                           \
     "kube-dns,kube-proxy,load-balancer,local-storage,metrics,network-policy,pod-network,vxlan"
-#define RECORD_LOG_ARCHIVE "log-archive"
 #define RECORD_COMPRESSION "compress-values"
 #define RECORD_FEATURES                                                                            \
     RECORD_BUILT_INS ",dns-service,firewall,kubelet-verification,local-path,node-names,"           \
@@ -56,10 +55,14 @@ MUST_CHECK const char *requested_apply(struct arena *a, const struct requested_s
 MUST_CHECK const char *requested_apply_retention(struct arena *a,
                                                  const struct requested_settings *requested,
                                                  const char **retention);
-/* Whether the record will have RECORD_LOG_ARCHIVE once the flags are applied, judging by the host's
- * copy, which may be NULL. */
+/* Whether the cluster lacks RECORD_LOG_ARCHIVE only because `up` has not founded it, or did so before
+ * that built-in existed. Its servers under `up` keep the log all the same, which changes no setting
+ * for the other hosts. */
+bool requested_implies_log(const struct cluster_record *record);
+/* Whether a server keeps the undo log once the flags are applied, judging by the host's copy of the
+ * record, which may be NULL. */
 bool requested_archive_log(const struct requested_settings *requested,
-                           const struct cluster_record *copy, bool founds_cluster);
+                           const struct cluster_record *copy, bool founds_cluster, bool under_up);
 
 /* Whether a server's store compresses its values. `by_record` is the record's setting. The last
  * --compress-values among the values of the server's --store-flag overrides it. */

@@ -45,7 +45,13 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
         return refusal;
     }
     *out = record;
-    return requested_apply(a, &host->config.requested, record);
+    bool implied_log = s->server->under_up && requested_implies_log(record);
+    refusal = requested_apply(a, &host->config.requested, record);
+    if (implied_log && !requested_implies_log(record) && !record->declines_log_archive) {
+        /* The new setting would be taken for a sign that the log was disabled. */
+        record_switch(a, record, STRINGS(RECORD_LOG_ARCHIVE), NULL);
+    }
+    return refusal;
 }
 
 /* Writes the record if it has changed, and makes it the server's settings. It returns an error only

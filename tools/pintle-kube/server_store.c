@@ -123,9 +123,9 @@ struct plane_member plane_member_of(struct program *p)
     member.backup_retention = backup_retention(p, record, joined_as != NULL);
     /* A blank member among others cannot tell yet whether the cluster is new. */
     bool founds = member.alone && !datadir_has_store(a, &p->host);
-    bool schedules = joined_as != NULL || plane_store_flag(p, "--snapshot-schedule=") != NULL;
-    member.keeps_undo_log =
-        requested_archive_log(&p->host.config.requested, record, founds && schedules);
+    bool schedules = plane_store_flag(p, "--snapshot-schedule=") != NULL;
+    member.keeps_undo_log = requested_archive_log(&p->host.config.requested, record,
+                                                  founds && schedules, joined_as != NULL);
     member.compresses = record_has(record, RECORD_COMPRESSION);
     return member;
 }

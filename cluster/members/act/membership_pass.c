@@ -63,8 +63,9 @@ static bool store_runs_by(const struct host_server *server, const struct cluster
         return str_eq(server->backups.retention, record->backup_retention);
     }
     bool schedules_backups = server->under_up || server->backups.schedule != NULL;
-    return !schedules_backups ||
-           server->backups.keeps_undo_log == record_has(record, RECORD_LOG_ARCHIVE);
+    const struct requested_settings no_flags = {0};
+    bool wants_log = requested_archive_log(&no_flags, record, false, server->under_up);
+    return !schedules_backups || server->backups.keeps_undo_log == wants_log;
 }
 
 /* Whether the store needs a restart for new settings. It reads them from the host's copy of the
@@ -77,6 +78,7 @@ static bool has_outdated_store(struct server_pass *s)
     }
     const struct cluster_record *copy = datadir_record(s->arena, server->host);
     return copy != NULL && str_eq(copy->backup_retention, s->record->backup_retention) &&
+           copy->declines_log_archive == s->record->declines_log_archive &&
            record_same_settings(copy, s->record);
 }
 

@@ -142,12 +142,30 @@ static void only_a_new_cluster_keeps_deleted_data_unasked(void **state)
         assert_int_equal(record_has(record, "local-path"), seed.is_new && seed.under_up);
         assert_int_equal(record_has(record, "node-names"), seed.is_new && seed.under_up);
         assert_int_equal(record_has(record, "volume-undo"), seed.is_new && seed.under_up);
-        assert_int_equal(requested_archive_log(&none, record, true),
+        assert_int_equal(requested_archive_log(&none, record, true, false),
                          seed.is_new && (seed.under_up || seed.schedules_backups));
-        assert_true(requested_archive_log(&on, record, false));
-        assert_false(requested_archive_log(&off, record, true));
+        assert_true(requested_archive_log(&on, record, false, false));
+        assert_false(requested_archive_log(&off, record, true, true));
+        assert_true(requested_archive_log(&none, record, false, true));
     }
-    assert_false(requested_archive_log(&none, NULL, false));
+    assert_false(requested_archive_log(&none, NULL, false, false));
+}
+
+static void under_up_the_undo_log_is_kept_unless_it_was_disabled(void **state)
+{
+    struct arena *a = *state;
+    const struct requested_settings none = {.has_nodes = true};
+    const struct requested_settings off = {.disable = STRINGS(RECORD_LOG_ARCHIVE)};
+    struct cluster_record *old = requested_seed(a, &none, (struct record_seed){.id = "x"});
+    assert_true(requested_archive_log(&none, old, false, true));
+    assert_null(requested_apply(a, &off, old));
+    assert_false(requested_archive_log(&none, record_copy(a, old), false, true));
+    /* Release 0.7 has founded this one, and then disabled both built-ins without a note. */
+    struct cluster_record *later =
+        requested_seed(a, &none, (struct record_seed){"x", 1, true, true, true});
+    record_switch(a, later, NULL, STRINGS(RECORD_LOG_ARCHIVE, "volume-undo"));
+    later->declines_log_archive = false;
+    assert_false(requested_archive_log(&none, later, false, true));
 }
 
 static void only_a_new_cluster_compresses_unless_a_store_flag_decides(void **state)
@@ -267,6 +285,7 @@ int main(void)
         cmocka_unit_test(a_wider_range_and_a_second_family_need_no_force),
         cmocka_unit_test(a_record_of_an_earlier_release_has_proxy_and_network),
         cmocka_unit_test(only_a_new_cluster_keeps_deleted_data_unasked),
+        cmocka_unit_test(under_up_the_undo_log_is_kept_unless_it_was_disabled),
         cmocka_unit_test(only_a_new_cluster_compresses_unless_a_store_flag_decides),
         cmocka_unit_test(a_cluster_with_an_odd_range_still_starts),
         cmocka_unit_test(chosen_ranges_avoid_the_host_and_each_other),

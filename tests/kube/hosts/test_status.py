@@ -525,6 +525,19 @@ class Workers(Case):
         wait_for(lambda: new.sh(f"cat {data}/rows").count("order") == 2, "the pod's new start")
         self.assertEqual(rows(new), {"a": "leader"})
 
+    def test_a_cluster_from_before_the_undo_log_keeps_one_until_it_is_disabled(self):
+        def has_log():
+            return ".log.zst" in a.sh(f"ls {HOME}/backups")
+
+        a = self.host("a").give_spare_room()
+        a.up_from_sample("0.4")
+        wait_for(has_log, "a log")
+        a.up("--enable=volume-undo")
+        self.assertIn("log-archive", a.status()["features"])
+        a.up("--disable=log-archive,volume-undo")
+        wait_for(lambda: not has_log(), "the log's removal")
+        self.assertEqual(a.find_faults("no-undo-log"), [])
+
     def test_what_undo_needs_is_kept_until_it_is_switched_off_or_reset(self):
         a = self.host("a", pods=True).give_spare_room()
         a.up()
