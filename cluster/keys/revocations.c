@@ -163,14 +163,14 @@ static struct dict revoked_in(struct arena *a, const struct revocations *state, 
 }
 
 /* Whether the list accounts for what `earlier` knows of the subject. If the store admits it all the
- * same, an administrator has let it in again. */
+ * same, an administrator has let it in again. A history's name begins with its epoch. */
 static bool is_settled(struct arena *a, const struct revocations *state,
                        const struct revocations *earlier, const char *subject)
 {
     const char *const *stamp = str_split(a, str_or(get(&state->listed, subject), ""), ' ');
     int64_t revision = 0;
     return string_list_count(stamp) == 2 && str_to_int(stamp[1], &revision) &&
-           (str_eq(stamp[0], state->history) ||
+           (str_eq(stamp[0], state->history) || strtoll(stamp[0], NULL, 10) > earlier->epoch ||
             (str_eq(stamp[0], earlier->history) && revision >= earlier->revision));
 }
 

@@ -127,7 +127,10 @@ static const char *refound_store(struct arena *a, const struct host *host, uint6
     struct restore_content content = {0};
     (void)!store_files_read_own(a, host, &content);
     payload->taken = content.position;
-    return store_files_refound(a, host, bump, &payload->aside, &payload->revision);
+    /* The log may end with a revocation that the file has yet to get. */
+    const char *error = revocations_keep(a, host, &payload->revocations);
+    return error != NULL ? error
+                         : store_files_refound(a, host, bump, &payload->aside, &payload->revision);
 }
 
 static const char *save_record(struct arena *a, const struct host *host,

@@ -208,10 +208,16 @@ static bool issuer_is_new(struct arena *a, const struct host *host, const char *
 {
     struct slice before = datadir_read(a, host, ISSUED_FOR, error);
     struct slice now = read_of(a, host, stem, "crt", error);
-    return str_eq(stem, administrator.issuer_stem)
-               ? !str_eq(str_or(pki_fingerprint(a, before), ""),
-                         str_or(pki_fingerprint(a, now), ""))
-               : strstr((const char *)before.data, (const char *)now.data) == NULL;
+    STRINGS_EACH (former, pki_split(a, before)) {
+        if (str_eq(str_or(pki_fingerprint(a, slice_str(*former)), ""),
+                   str_or(pki_fingerprint(a, now), ""))) {
+            return false;
+        }
+        if (str_eq(stem, administrator.issuer_stem)) {
+            break;
+        }
+    }
+    return true;
 }
 
 /* Issues the certificate if it is needed. One that the operator has supplied stays until it expires,
@@ -267,7 +273,8 @@ static const char *ensure_kubelet_client(struct arena *a, struct server_certific
     bool is_master = !c->has_nodes || c->kubelet_rights == KUBELET_RIGHTS_DENIED ||
                      (c->kubelet_rights == KUBELET_RIGHTS_UNKNOWN && was_master);
     wanted.organization = is_master ? administrator.organization : NULL;
-    if (error == NULL && is_usual && is_master != was_master) {
+    if (is_usual && is_master != was_master &&
+        !is_foreign(a, c->host, old, wanted.issuer_stem, &error) && error == NULL) {
         error = issue_with_new_key(a, c->host, wanted);
     }
     return error != NULL ? error : ensure_leaf(a, c, wanted, changed);

@@ -157,7 +157,13 @@ static const char *reconcile(struct server_pass *s, const struct reading *readin
     }
     revocations_inherit(s->arena, state, revocations_parse(s->arena, text));
     error = revocations_save(s->arena, server->host, state);
-    return str_or(settle(s, state, reading->list_revision), error);
+    const char *unsettled = settle(s, state, reading->list_revision);
+    /* A subject that a full list has dropped at once must not stay owed. */
+    if (unsettled == NULL && state->owed.n > 0) {
+        state->owed = (struct dict){.arena = s->arena};
+        error = revocations_save(s->arena, server->host, state);
+    }
+    return str_or(unsettled, error);
 }
 
 uint64_t server_run_revocations(void *arg, struct task *task, struct arena *a)

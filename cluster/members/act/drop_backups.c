@@ -13,6 +13,7 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/state_files.h"
 #include "cluster/members/act/join.h"
+#include "cluster/restore/history.h"
 #include "cluster/system/scheduled_backups.h"
 #include "cluster/up/act/flags_file.h"
 #include "recovery/backup/archive.h"
@@ -29,7 +30,7 @@ struct search {
     const char *error;
 };
 
-/* The id of the cluster whose keys the file has; NULL if it has none. */
+/* The id of the cluster whose keys the file has; NULL if it has none, and "" if it is unreadable. */
 static const char *cluster_of(struct search *s, const char *path)
 {
     struct arena *a = xarena_create(0); /* an attachment is large, and a folder has many */
@@ -38,6 +39,9 @@ static const char *cluster_of(struct search *s, const char *path)
     enum err e = attachment_read(path, &text, &ec);
     if (e != OK && e != ERR_NOT_FOUND) {
         s->error = str_copy(s->arena, ec.text);
+        bytes_deinit(&text);
+        arena_destroy(&a);
+        return "";
     }
     const struct val *attached = kube_json_parse(a, slice_str(str_take_bytes(a, &text)), NULL);
     const struct cluster_record *record = record_decode(a, val_at(attached, "record"));
@@ -65,9 +69,13 @@ static bool is_named_as_own(const struct search *s, const char *name)
     return false;
 }
 
-/* Other servers may write to a folder that `is_shared`, so there only this member's files count. */
+/* Other servers may write to a folder that `is_shared`, so there only this member's files count.
+ * What is on a file server does not leave with this host's disk, and stays. */
 static void search_folder(struct search *s, const char *folder, bool is_shared)
 {
+    if (file_system_remote_kind(folder) != NULL) {
+        return;
+    }
     struct arena *a = s->arena;
     struct val *series = val_new_map(a);
     struct val *keyless = val_new_list(a);
@@ -104,21 +112,24 @@ static void search_host(struct search *s, const struct host *host)
     const char *unread = flags_file_load(a, host, &flags); /* `reset` has warned of that */
     const char *named = unread == NULL ? scheduled_folder(a, host, flags) : NULL;
     const char *usual = datadir_path(a, host, DATADIR_BACKUPS);
-    search_folder(s, usual, false);
+    struct stat link;
+    search_folder(s, usual, lstat(usual, &link) == 0 && S_ISLNK(link.st_mode));
     search_folder(s, datadir_path(a, host, "store/" LAYOUT_BACKUPS), false);
-    /* What is on a file server does not leave with this host's disk. */
-    if (named != NULL && !files_same(named, usual) && file_system_remote_kind(named) == NULL) {
+    if (named != NULL && !files_same(named, usual)) {
         search_folder(s, named, true);
     }
 }
 
-static bool cluster_has_quorum(struct arena *a, const struct host *host)
+/* A cluster that has been restored since does not count, because it may lack what the backups have. */
+static bool cluster_has_quorum(struct arena *a, const struct host *host,
+                               const struct cluster_record *own)
 {
     struct kube_client client = {0};
     bool has_leader = false;
     STRINGS_EACH (url, cluster_connect(a, host, &client) == NULL ? cluster_urls(a, host) : NULL) {
         const struct server_report *report = cluster_probe(&client, host->task, a, *url).report;
-        if (report != NULL && report->has_leader) {
+        if (report != NULL && report->has_leader && str_eq(report->record.id, own->id) &&
+            history_compare(&report->record, own) == 0) {
             has_leader = true;
             break;
         }
@@ -138,7 +149,7 @@ const char *host_drop_backups(struct arena *a, const struct host *host, bool has
     struct search s = {a, state.record->id, state.identity.name, val_new_list(a), NULL};
     search_host(&s, host);
     /* A removal may be long past, and the cluster may have been lost since. */
-    if (s.found->len == 0 || (!has_left && !cluster_has_quorum(a, host))) {
+    if (s.found->len == 0 || (!has_left && !cluster_has_quorum(a, host, state.record))) {
         return s.error;
     }
     VAL_EACH (path, s.found) {

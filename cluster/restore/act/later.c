@@ -124,8 +124,8 @@ static void read_bucket(const struct search *s, const struct offsite_request *re
     janitor_end();
 }
 
-/* This host's own backups know no more than its file of revocations, and a bucket that was read to
- * its end knows no more than the restored store. */
+/* This host's own backups know no more than its file of revocations, but those beside the restored
+ * file may be another server's. A bucket that was read to its end knows no more than the store. */
 void restore_find_later(struct arena *a, const struct host *host, struct restore_job *job)
 {
     const struct search s = {a, host, job};
@@ -134,12 +134,13 @@ void restore_find_later(struct arena *a, const struct host *host, struct restore
     struct val *flags = NULL;
     const char *own = flags_file_load(a, host, &flags) == NULL ? scheduled_folder(a, host, flags)
                                                                : scheduled_folder(a, host, NULL);
-    if (own != NULL && revocations_load(a, host, &unread) == NULL) {
+    bool reads_own = own != NULL && revocations_load(a, host, &unread) == NULL;
+    if (reads_own) {
         read_folder(&s, own, own);
     }
     if (bucket == NULL) {
         char *parent = path_parent(job->snapshot);
-        if (own == NULL || !files_same(own, parent)) {
+        if (!reads_own || !files_same(own, parent)) {
             read_folder(&s, parent, job->snapshot);
         }
         free(parent);

@@ -72,6 +72,7 @@ static const struct {
     {"a bar stays", {{0, 10, NONE}, {0, 20, BARRED}}, {5, 99, NONE}, "user kim"},
     {"unless it was lifted", {{0, 10, NONE}, {0, 20, BARRED}, {0, 30, NONE}}, {5, 99, NONE}, ""},
     {"also after the restore", {{0, 20, BARRED}}, {5, 99, LISTED("user kim", "5 90")}, ""},
+    {"or between two restores", {{0, 20, BARRED}}, {5, 99, LISTED("user kim", "3 50")}, ""},
     {"or before the backup", {{0, 20, BARRED}}, {5, 99, LISTED("user kim", "0 30")}, ""},
     {"a second bar outlasts the lifting of the first",
      {{0, 40, BARRED}},

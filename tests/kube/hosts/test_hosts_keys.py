@@ -72,6 +72,27 @@ class Resets(Case):
         self.assertEqual(glob.glob(f"{folder}/b-*"), [])
         self.assertTrue(kept.exists())
 
+    def test_in_a_linked_folder_only_its_own_backups_go(self):
+        a, b = self.two(*OFTEN)
+        await_backup(f"{b.dir}/backups", "b")
+        folder = f"{self.plane.dir}/linked"
+        os.rename(f"{b.dir}/backups", folder)
+        os.symlink(folder, f"{b.dir}/backups")
+        kept = shutil.copy(await_backup(f"{a.dir}/backups", "a"), folder)
+        b.run("reset")
+        self.assertEqual(glob.glob(f"{folder}/[ab]-*"), [kept])
+
+    def test_a_removed_servers_backups_stay_if_the_cluster_was_restored(self):
+        a, b = self.two(*OFTEN)
+        a.run("backup", earlier := f"{self.plane.dir}/earlier")
+        backup = await_backup(f"{b.dir}/backups", "b")
+        a.run("remove", "b")
+        b.process.wait_exit(good=(3, ))
+        a.crash()
+        a.start("restore", earlier).ready()
+        b.run("reset")
+        self.assertTrue(backup.exists())
+
     def test_backups_stay_without_a_quorum(self):
         a, b = self.two(*OFTEN)
         backup = await_backup(f"{b.dir}/backups", "b")
