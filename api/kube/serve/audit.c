@@ -20,7 +20,7 @@
 
 /* These paths carry the settings that replace a dead sink, so no sink may delay or refuse them. */
 #define HOST_ROUTES "/pintle/v1/"
-#define HOST_AGENT "pintle-kube" /* of the requests that their handlers make within the process */
+#define HOST_AGENT "pintle-kube/" /* of the requests that their handlers make in the process */
 
 #define SCRATCH_BYTES 8192u  /* holds an event without bodies */
 #define AGENT_BYTES_MAX 1024 /* as upstream; the rest is cut off */
@@ -405,7 +405,7 @@ static bool is_vital(const struct kube_request *r)
            (t->is_resource && str_eq(t->group, "coordination.k8s.io") &&
             str_eq(t->plural, "leases")) ||
            (http_exchange_is_local(r->exchange) &&
-            str_eq(kube_header(r, "user-agent"), HOST_AGENT));
+            str_starts(str_or(kube_header(r, "user-agent"), ""), HOST_AGENT));
 }
 
 static struct kube_status *strict_failure(struct arena *a)

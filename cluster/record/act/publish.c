@@ -191,8 +191,8 @@ static const char *ensure_objects(struct server_pass *s)
     const char *error = grant(s, "kube-system", ROLE_NAME, settings_yaml);
     error = error != NULL ? error : grant(s, "", ROLE_NAME, rules);
     error = error != NULL ? error : server_ensure(s, KUBE_RESOURCE(configmaps), map, "data");
-    error = error != NULL ? error : ensure_name_service(s);
     error = error != NULL ? error : grant(s, "kube-node-lease", ROLE_NAME "-leases", leases_yaml);
+    error = error != NULL ? error : ensure_name_service(s);
     return error != NULL ? error : withdraw_local_class(s);
 }
 
