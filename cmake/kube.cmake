@@ -158,7 +158,7 @@ pintle_library(cluster        DIR cluster
   DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
        pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
        pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_migrate pintle_backup
-       pintle_client pintle_proto pintle_offsite pintle_kube_storage pintle_kube_jws PkgConfig::SECCOMP)
+       pintle_client pintle_proto pintle_offsite pintle_age pintle_kube_storage pintle_kube_jws PkgConfig::SECCOMP)
 
 pintle_library(undelete       DIR cluster/undelete
   DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_frame pintle_kube_client

@@ -154,22 +154,43 @@ static bool names_a_key(const char *item)
            (strncasecmp(item, PUBLIC_PREFIX "1", 4) == 0 && strpbrk(item, "./") == NULL);
 }
 
-enum err age_recipients_add(struct age_recipients *recipients, const char *list, struct err_ctx *ec)
+static enum err add_list(const char *list, add_key_fn *add, void *keys, struct err_ctx *ec)
 {
     struct arena *a = xarena_create(1024);
     const char **items = str_split(a, list, ',');
-    size_t before = recipients->n;
     enum err e = check_support(ec);
     for (size_t i = 0; e == OK && items[i] != NULL; i++) {
         const char *item = str_trim(a, items[i]);
         if (names_a_key(item)) {
-            e = err_wrap(ec, add_recipient(recipients, item, ec), "recipient %zu", i + 1);
+            e = err_wrap(ec, add(keys, item, ec), "recipient %zu", i + 1);
         } else if (item[0] != '\0') {
-            e = add_file(item, add_recipient, recipients, ec);
+            e = add_file(item, add, keys, ec);
         }
     }
     arena_destroy(&a);
+    return e;
+}
+
+enum err age_recipients_add(struct age_recipients *recipients, const char *list, struct err_ctx *ec)
+{
+    size_t before = recipients->n;
+    enum err e = add_list(list, add_recipient, recipients, ec);
     return e == OK && recipients->n == before ? err_set(ec, ERR_INVALID, "no recipient") : e;
+}
+
+static enum err add_text(void *keys, const char *text, struct err_ctx *ec)
+{
+    struct bytes *joined = keys;
+    bytes_printf(joined, "%s%s", joined->len > 0 ? "," : "", text);
+    return add_recipient(&(struct age_recipients){0}, text, ec);
+}
+
+const char *age_recipients_text(struct arena *a, const char *list)
+{
+    struct bytes joined = {0};
+    enum err e = list[0] != '\0' ? add_list(list, add_text, &joined, &(struct err_ctx){{0}}) : OK;
+    const char *text = str_take_bytes(a, &joined);
+    return e == OK ? text : "";
 }
 
 enum err age_identities_add(struct age_identities *identities, const char *path, struct err_ctx *ec)

@@ -71,6 +71,17 @@ const struct shape_member rotation_progress_shape[] = {
     {0},
 };
 
+static const struct shape_member bucket_shape[] = {
+    {SHAPE(struct bucket_setting, url, "url", SHAPE_TEXT)},
+    {SHAPE(struct bucket_setting, recipients, "recipients", SHAPE_TEXT)},
+    {SHAPE(struct bucket_setting, unencrypted, "unencrypted", SHAPE_BOOL)},
+    {SHAPE(struct bucket_setting, cluster, "cluster", SHAPE_TEXT)},
+    {SHAPE(struct bucket_setting, serial, "serial", SHAPE_INT)},
+    {SHAPE(struct bucket_setting, set_on, "setOn", SHAPE_TEXT)},
+    {SHAPE(struct bucket_setting, is_binding, "binding", SHAPE_BOOL)},
+    {0},
+};
+
 const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, id, "id", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, founded_s, "founded", SHAPE_INT)},
@@ -91,6 +102,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, declines_log_archive, "declinesLogArchive", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, loops_follow_cores, "loopsFollowCores", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, backup_retention, "backupRetention", SHAPE_TEXT)},
+    {SHAPE_OF(struct cluster_record, bucket, "bucket", bucket_shape)},
     {SHAPE_OF(struct cluster_record, files, "files", files_shape)},
     {SHAPE_OF(struct cluster_record, rotation, "rotation", rotation_progress_shape)},
     {SHAPE_LIST_OF(struct cluster_record, servers, "servers", server_shape)},

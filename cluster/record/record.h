@@ -103,6 +103,19 @@ struct rotation_progress {
     bool finished;
 };
 
+/* Where the servers upload their backups. Read it through cluster/record/bucket_setting.h. */
+struct bucket_setting {
+    const struct val *source;
+    const char *url;        /* without the options that belong to a host; "": no uploads */
+    const char *recipients; /* public keys, with commas */
+    bool unencrypted;
+
+    const char *cluster; /* the id of the cluster for which it was set */
+    int64_t serial;      /* rises with each change; 0: it has never been set */
+    const char *set_on;  /* the name of the server from whose flags it comes */
+    bool is_binding;     /* it overrides the flags of the other servers */
+};
+
 struct cluster_record {
     const struct val *source;
     const char *id;    /* never changes; also labels the cluster's pod sandboxes */
@@ -132,6 +145,7 @@ struct cluster_record {
     bool loops_follow_cores;
     /* How long backups stay in a bucket, such as "7d". With "", only their number is limited. */
     const char *backup_retention;
+    struct bucket_setting bucket;
 
     struct record_files files;
 

@@ -1,6 +1,7 @@
 /* plan.c - see plan.h. */
 #include "cluster/restore/plan.h"
 
+#include "cluster/record/bucket_setting.h"
 #include "cluster/record/requested.h"
 
 #define BUMP_PER_S 1000000 /* more revisions than a cluster writes in a second */
@@ -208,6 +209,9 @@ static struct cluster_record *next_record(struct arena *a, const struct host_sta
         if (report != NULL && str_eq(report->record.id, record->id)) {
             replaced[n++] = &report->record;
         }
+    }
+    for (size_t i = 0; i < n; i++) {
+        bucket_setting_keep_later(record, replaced[i]);
     }
     /* If the server has not started since `restore --copy`, its store still has the original's
      * record. `copy_of` is kept, so that the next start completes the copy. */

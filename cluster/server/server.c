@@ -44,6 +44,12 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
     if (refusal != NULL) {
         return refusal;
     }
+    if (copy != NULL && copy->restored) {
+        bucket_setting_keep_later(record, copy);
+    }
+    if (s->server->under_up) {
+        bucket_setting_apply(record, &host->config.bucket, s->server->name);
+    }
     *out = record;
     bool implied_log = s->server->under_up && requested_implies_log(record);
     refusal = requested_apply(a, &host->config.requested, record);

@@ -66,10 +66,11 @@ struct host_server {
      * *refusal. Returns NULL, or an error after which it is called again. */
     const char *(*check_takeover)(struct host_server *server, const char **refusal);
     struct {
-        const char *schedule;  /* NULL: the default */
-        const char *retention; /* the one that the store was started with */
-        bool keeps_undo_log;   /* whether the store was started with the log archive */
-        bool uploads, has_recipients;
+        const char *schedule;         /* NULL: the default */
+        const char *retention;        /* the one that the store was started with */
+        bool keeps_undo_log;          /* whether the store was started with the log archive */
+        struct bucket_setting bucket; /* likewise; see cluster/record/act/bucket_target.h */
+        bool uploads;
     } backups;
 
     struct cluster_record *settings; /* the record that this server was started with */

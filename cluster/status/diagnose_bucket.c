@@ -1,9 +1,11 @@
 /* diagnose_bucket.c - faults of the backups in a bucket. The store's rules (bucket_judge) find
  * them, and this file adds the fixes for a Kubernetes host. */
+#include "cluster/record/bucket_setting.h"
 #include "cluster/status/diagnose_internal.h"
 #include "recovery/diagnosis/common.h"
 
 #define FIX_UPLOADS "fix what keeps the backups from the bucket"
+#define KEYS_FILE "the URL's credentials-file, or else in s3-credentials in the data directory"
 
 static struct bucket_opinion opinion_of(const struct server_report *r)
 {
@@ -40,11 +42,12 @@ static void check_server(struct diagnoser *d, const struct host_row *row, enum b
     static const struct {
         const char *text, *act;
     } faults[] = {
-        [BUCKET_CANNOT_LIST] = {"the server cannot list the bucket, so it cannot upload",
-                                "check the bucket's URL, the access keys and the network"},
+        [BUCKET_CANNOT_LIST] =
+            {"the server cannot list the bucket, so it cannot upload",
+             "check the bucket's URL, the network, and the access keys in " KEYS_FILE},
         [BUCKET_NO_RECIPIENTS] =
             {"the server uploads nothing, because earlier backups are encrypted",
-             "give the server --backup-recipients"},
+             "give `up` or `server` the flag --backup-recipients"},
         [BUCKET_IS_FULL] = {"the server cannot upload, because the bucket is full",
                             "lower --backup-retention, unless you can raise the bucket's quota"},
         [BUCKET_CANNOT_UPLOAD] = {"the server cannot upload to the bucket",
@@ -71,6 +74,12 @@ static void add_warnings(struct diagnoser *d)
             !encrypts(d, row)) {
             diagnosis_warn(d, row->name, "the server uploads in the clear what others encrypt",
                            "give it the same --backup-recipients");
+        } else if (row->report != NULL && row->report->bucket.is_own) {
+            diagnosis_warn(d, row->name,
+                           "the server has another bucket or other recipients than the cluster, "
+                           "and its replacement would use the cluster's",
+                           "run `pintle-kube up --share-bucket` on the server whose bucket all "
+                           "are to use");
         }
     }
     if (d->out.bucket != NULL && d->out.bucket->n_holes > 0) {
@@ -89,6 +98,13 @@ void diagnose_bucket(struct diagnoser *d)
     }
     const struct bucket_verdict v = bucket_judge(opinions, d->out.n_servers);
     if (v.best == NULL) {
+        if (d->serving != NULL && is_set(bucket_setting_of(d->out.record).url)) {
+            ADD_FAULT(
+                d, FAULT_BUCKET_UNKNOWN, "",
+                "no server that answers uploads to the cluster's bucket",
+                .steps = {{FIX_WAIT,
+                           .text = "a server of `up` and of this release has restarted with it"}});
+        }
         return;
     }
     const struct host_row *best = &d->out.hosts[v.best - opinions];

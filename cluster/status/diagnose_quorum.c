@@ -108,7 +108,7 @@ static void add_dead(struct diagnoser *d, const struct host_row *row, struct fau
     if (d->serving != NULL && row->entry != NULL && row->entry->enrolled &&
         !diagnosis_is_own(d, row)) {
         fault.instead = (struct fix){FIX_JOIN_SERVER, .names = server, .text = row->name};
-        fault.instead_for = "to replace it with its own flags (such as --backup-url) after copying "
+        fault.instead_for = "to replace it with its own flags (such as --node-flag) after copying "
                             "any local volumes";
     }
     diagnosis_add(d, fault);

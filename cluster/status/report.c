@@ -55,6 +55,7 @@ static const struct shape_member point_shape[] = {
 static const struct shape_member bucket_shape[] = {
     {SHAPE(struct bucket_report, uploads, "uploads", SHAPE_BOOL)},
     {SHAPE(struct bucket_report, has_recipients, "hasRecipients", SHAPE_BOOL)},
+    {SHAPE(struct bucket_report, is_own, "own", SHAPE_BOOL)},
     {SHAPE(struct bucket_report, faults, "faults", SHAPE_TEXTS)},
     {SHAPE(struct bucket_report, error, "error", SHAPE_TEXT)},
     {SHAPE(struct bucket_report, known, "known", SHAPE_BOOL)},

@@ -77,6 +77,7 @@ struct bucket_report {
     const struct val *source;
     bool uploads; /* false: the server has no bucket */
     bool has_recipients;
+    bool is_own; /* its flags override the cluster's bucket or recipients */
     const char *const *faults;
     const char *error; /* why requests to the bucket fail; else "" */
 

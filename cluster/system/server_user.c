@@ -18,6 +18,7 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/privileges.h"
 #include "cluster/keys/act/authority.h"
+#include "cluster/record/act/bucket_target.h"
 #include "cluster/settings/act/settings.h"
 #include "cluster/settings/act/shared.h"
 #include "cluster/settings/encryption.h"
@@ -263,7 +264,8 @@ static void add_directory(struct arena *a, struct trial *t)
 {
     add_files(a, t, t->box.readable, 0);
     STRINGS_EACH (name, STRINGS(DATADIR_FLAGS, DATADIR_HOST, DATADIR_RECORD, DATADIR_SERVED,
-                                "admin.kubeconfig", "backup-keys.sum", "node")) {
+                                "admin.kubeconfig", "backup-keys.sum", "node", BUCKET_CREDENTIALS,
+                                BUCKET_CA)) {
         add_files(a, t, path_join(a, t->box.readable, *name), 1);
     }
     STRINGS_EACH (folder, t->trusts_server ? t->box.writable : NULL) {
@@ -326,7 +328,9 @@ static const char *find_obstacle(struct arena *a, const struct host *host, const
                         * since the note was written. */
                        files_owner(t->box.readable).user != 0;
     needs_of_flags(&t->needs, flags);
-    add_environment(a, t, val_str(flags, "backup-url")[0] != '\0');
+    add_environment(a, t,
+                    is_set(val_str(flags, "backup-url")) ||
+                        is_set(bucket_setting_of(datadir_record(a, host)).url));
     add_directory(a, t);
     error = t->trusts_server ? add_settings(a, host, t) : NULL;
     return error != NULL ? error : run_trial(a, t);

@@ -11,7 +11,7 @@ enum flag_scope flag_scope_of(const char *name)
 {
     if (str_in(name, STRINGS("cluster-cidr", "service-cluster-ip-range", "cluster-domain",
                              "tls-san", "endpoint", "backup-retention", "enable", "disable",
-                             "change-cluster", "unset"))) {
+                             "share-bucket", "change-cluster", "unset"))) {
         return SCOPE_CLUSTER;
     }
     if (str_in(name,

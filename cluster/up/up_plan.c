@@ -30,13 +30,13 @@ static const char *const *diff_of(struct arena *a, const char *const *before,
 
 static const char *check_role(struct arena *a, const struct up_facts *facts)
 {
+    if (is_set(facts->bucket.setting.url)) {
+        return "a worker has nothing to back up: give --backup-url on a server";
+    }
     const char *word = kept_flags_of(a, facts->wanted, SCOPE_CLUSTER)[0];
     if (word != NULL) {
         return str_printf(a, "--%s changes the whole cluster: give it on a server",
                           kept_flag_name(a, word));
-    }
-    if (facts->uploads) {
-        return "a worker has nothing to back up: give --backup-url on the servers";
     }
     return facts->runs_node ? NULL : "a worker has to run pods";
 }
@@ -77,6 +77,10 @@ static void describe_record(struct arena *a, const struct cluster_record *before
         {"endpoint", before->endpoint, after->endpoint},
         {"domain", before->domain, after->domain},
         {"names", before->names, after->names},
+        {"bucket", str_or(bucket_setting_of(before).url, ""),
+         str_or(bucket_setting_of(after).url, "")},
+        {"recipients", str_or(bucket_setting_of(before).recipients, ""),
+         str_or(bucket_setting_of(after).recipients, "")},
         {"retention of backups", before->backup_retention, after->backup_retention},
         {"built-ins", str_join(a, record_built_ins(a, before), ","),
          str_join(a, record_built_ins(a, after), ",")},
@@ -111,6 +115,7 @@ static const char *plan_changes(struct arena *a, const struct up_facts *facts, s
         return NULL;
     }
     struct cluster_record after = *before;
+    bucket_setting_apply(&after, &facts->bucket, facts->request.name);
     const char *refusal = asks_cluster ? requested_apply(a, &facts->requested, &after) : NULL;
     refusal = refusal != NULL ? refusal : check_ranges(a, facts, before, &after);
     if (refusal == NULL && facts->runs_node && str_in("--node=false", facts->kept)) {

@@ -16,6 +16,7 @@
 #define CLUSTER_UP_UP_PLAN_H
 
 #include "cluster/install/install_plan.h"
+#include "cluster/record/bucket_setting.h"
 #include "cluster/record/ranges.h"
 #include "cluster/up/first_up.h"
 
@@ -69,8 +70,8 @@ struct up_facts {
      * (kept_flags.h). */
     const char *const *kept, *const *wanted;
     struct requested_settings requested; /* the cluster's settings among `wanted` */
-    /* By `wanted`: the host runs a node; it uploads backups. */
-    bool runs_node, uploads;
+    struct bucket_flags bucket;          /* by `wanted` */
+    bool runs_node;                      /* likewise */
     /* DATADIR_PENDING exists: the host has not yet started successfully with `kept`. */
     bool is_pending;
     const struct network_use *own_networks, *cluster_networks;

@@ -54,6 +54,8 @@ struct kube_command {
 int program_run(const char *name, const struct kube_command *command, char **words);
 /* cluster/config.c. A flag that the command lacks counts as not given. */
 struct host_config host_config_of(const struct program *p);
+/* cluster/config.c. The flags must be those of `server` or `up`. */
+struct bucket_flags bucket_flags_in(const struct flag_set *flags);
 /* cluster/config.c. End the program and ask for sudo, if the user may not use --data-dir. */
 void datadir_require_access(const struct flag_set *flags);
 /* gates.c. Apply `in_file`, a map of a configuration file or NULL, and then --feature-gates. Each

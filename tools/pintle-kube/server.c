@@ -191,8 +191,8 @@ static void run_main_task(struct task *task, void *arg)
         .backups = {.schedule = plane_store_flag(p, "--snapshot-schedule="),
                     .retention = guest->member->backup_retention,
                     .keeps_undo_log = guest->member->keeps_undo_log,
-                    .uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL,
-                    .has_recipients = option_text(p->flags, OPT_BACKUP_RECIPIENTS) != NULL},
+                    .bucket = guest->member->bucket,
+                    .uploads = is_set(guest->member->bucket.url)},
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
@@ -387,8 +387,8 @@ static void host(struct program *p)
     bucket_check_flags(p);
     options_check(keys_check_encryption(p->arena, &p->host,
                                         option_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG)));
-    bool uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL;
     const struct plane_member member = plane_member_of(p);
+    bool uploads = is_set(member.bucket.url);
     bool only_authority = option_on(p->flags, OPT_CREATE_AUTHORITY);
     int argc = 0;
     char **argv = plane_store_arguments(p, &member, &argc);

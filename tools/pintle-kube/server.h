@@ -40,6 +40,7 @@ struct plane_member {
     const char *enrolled_name;    /* of the Node, on a host of `up`; else NULL */
     unsigned n_loops;             /* of the API server */
     const char *backup_retention; /* as in the record */
+    struct bucket_setting bucket; /* with this host's files in its URL */
     bool keeps_undo_log;
     bool compresses; /* by the host's copy of the record; see plane_follow_compression */
 };

@@ -11,6 +11,7 @@
 #include "cluster/host/act/call.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/state_files.h"
+#include "cluster/record/act/bucket_target.h"
 #include "cluster/up/act/flags_file.h"
 #include "node/kubelet/host/address.h"
 #include "raft/member/compression.h"
@@ -119,6 +120,7 @@ struct plane_member plane_member_of(struct program *p)
         options_fail("--name: \"%s\" is not in --initial-cluster", name);
     }
     const struct cluster_record *record = record_of(p);
+    member.bucket = bucket_target_of(a, &p->host, record, joined_as);
     member.n_loops = api_loops_wanted(p);
     member.backup_retention = backup_retention(p, record, joined_as != NULL);
     /* A blank member among others cannot tell yet whether the cluster is new. */
@@ -186,10 +188,9 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
     struct arena *a = p->arena;
     const struct client_urls clients = client_urls_of(p, member);
     bool enrolled = member->enrolled_name != NULL;
-    const char *bucket = option_text(p->flags, OPT_BACKUP_URL);
-    const char *recipients = bucket != NULL ? option_text(p->flags, OPT_BACKUP_RECIPIENTS) : NULL;
-    bool is_plain =
-        bucket != NULL && recipients == NULL && option_on(p->flags, OPT_BACKUP_UNENCRYPTED);
+    const char *bucket = is_set(member->bucket.url) ? member->bucket.url : NULL;
+    bool encrypts = bucket != NULL && is_set(member->bucket.recipients);
+    bool is_plain = bucket != NULL && member->bucket.unencrypted;
     const char *retention = bucket != NULL ? member->backup_retention : "";
     const char *listen_url = binds_own_host(a, member)
                                  ? member->peer_url
@@ -217,7 +218,8 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"snapshot-schedule", enrolled || bucket != NULL ? BACKUP_SCHEDULE : NULL},
         {"snapshot-undo-log", member->keeps_undo_log ? "true" : NULL},
         {"snapshot-url", bucket},
-        {"snapshot-recipients", recipients},
+        {"snapshot-recipients", encrypts ? member->bucket.recipients : NULL},
+        {"snapshot-require-encryption", bucket != NULL && !is_plain ? "true" : NULL},
         {"snapshot-unencrypted", is_plain ? "true" : NULL},
         {"snapshot-bucket-retention", retention[0] != '\0' ? retention : NULL},
         {"snapshot-dir", enrolled ? datadir_path(p->arena, &p->host, DATADIR_BACKUPS) : NULL},

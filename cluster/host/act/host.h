@@ -14,12 +14,14 @@
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/record/bucket_setting.h"
 #include "cluster/record/requested.h"
 
 /* What the flags say. tools/pintle-kube/cluster/config.c fills it. */
 struct host_config {
     const char *data_dir; /* not empty */
     struct requested_settings requested;
+    struct bucket_flags bucket;
     bool runs_node;
     const char *const *node_flags; /* arguments for the command `node`; may be NULL */
     const char *const *log_flags;  /* the logging flags, which the node gets too; may be NULL */

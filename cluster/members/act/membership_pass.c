@@ -2,6 +2,7 @@
 #include "cluster/failover/act/failover_pass.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/keys/act/credentials.h"
+#include "cluster/record/act/bucket_target.h"
 #include "cluster/record/endpoint.h"
 #include "cluster/server/internal.h"
 
@@ -82,6 +83,18 @@ static bool has_outdated_store(struct server_pass *s)
            record_same_settings(copy, s->record);
 }
 
+/* Likewise for the bucket, which also changes when its access keys are put on this host. */
+static bool has_outdated_bucket(struct server_pass *s)
+{
+    const struct host_server *server = s->server;
+    struct arena *a = s->arena;
+    const char *name = server->under_up ? server->name : NULL;
+    const struct bucket_setting wanted = bucket_target_of(a, server->host, s->record, name);
+    return !bucket_setting_same(wanted, server->backups.bucket) &&
+           bucket_setting_same(
+               wanted, bucket_target_of(a, server->host, datadir_record(a, server->host), name));
+}
+
 /* Restarts the server when the record's settings have changed. Each server waits according to its
  * position in the member list, so that they do not all restart at once. A plain server only logs
  * the change, because its own flags might undo it at each start. */
@@ -89,7 +102,8 @@ static void follow_settings(struct server_pass *s, const struct cluster_view *vi
 {
     struct host_server *server = s->server;
     uint64_t now_ms = loop_now_ms(server->host->loop);
-    if (record_same_settings(server->settings, s->record) && !has_outdated_store(s)) {
+    if (record_same_settings(server->settings, s->record) && !has_outdated_store(s) &&
+        !has_outdated_bucket(s)) {
         server->outdated_ms = 0;
         return;
     }

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "api/age/age.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/words.h"
 #include "api/tls/pki.h"
@@ -20,11 +21,11 @@
 #include "recovery/backup/label.h"
 
 /* Flags in the backup that a new host does not take over. They describe the original host, or name
- * a file whose content is now in authority/, or would make the new host write into the original's
- * bucket. */
+ * a file whose content is now in authority/, or a bucket, which the record has too. */
 static const char *const local_flags[] = {
     "name",       "advertise-address", "bind-address",       "encryption-provider-config",
-    "backup-url", "backup-recipients", "backup-unencrypted", NULL};
+    "backup-url", "backup-recipients", "backup-unencrypted", "share-bucket",
+    NULL};
 
 static void drop_words(struct arena *a, struct val *flags, const char *name,
                        const char *const *prefixes)
@@ -50,11 +51,6 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
     struct val *flags = val_is(attached, VAL_MAP) ? val_clone(a, attached) : val_new_map(a);
     drop_words(a, flags, "node-flag",
                STRINGS("--node-ip", "--node-external-ip", "--hostname-override"));
-    if (val_str(flags, "backup-url")[0] != '\0') {
-        words_add(a, job->notices,
-                  "This host uploads no backups until `pintle-kube up` is given --backup-url and "
-                  "--backup-recipients.");
-    }
     val_remove_all(flags, local_flags);
     if (job->request.copy) {
         drop_words(a, flags, "store-flag",
@@ -129,6 +125,23 @@ static void describe_access(struct arena *a, struct restore_job *job)
               "back to the backup.");
 }
 
+/* A backup of 0.7 has its bucket only among the flags. If its recipients are in a file that this host
+ * lacks, the server uploads nothing in their place, and `status` has a fault. */
+static struct cluster_record *record_in(struct arena *a, const struct val *attachment)
+{
+    struct cluster_record *record = record_decode(a, val_at(attachment, "record"));
+    const struct val *flags = val_at(attachment, "flags");
+    const char *recipients = val_str(flags, "backup-recipients");
+    const struct val *plain = val_at(flags, "backup-unencrypted");
+    const struct bucket_flags former = bucket_flags_of(
+        a, val_str(flags, "backup-url"), age_recipients_text(a, recipients),
+        !is_set(recipients) && (val_bool(plain, "") || val_str_is(plain, "", "true")));
+    if (record != NULL && record->servers[0].enrolled && bucket_setting_of(record).serial == 0) {
+        bucket_setting_apply(record, &former, "");
+    }
+    return record;
+}
+
 const char *restore_open(struct arena *a, const struct host *host, struct restore_job *job)
 {
     struct bytes text = {0};
@@ -143,7 +156,7 @@ const char *restore_open(struct arena *a, const struct host *host, struct restor
         return file_error(a, "open", job->snapshot);
     }
     struct restore_request *request = &job->request;
-    request->record = record_decode(a, val_at(job->attachment, "record"));
+    request->record = record_in(a, job->attachment);
     job->payload.keys = request->record != NULL ? val_at(job->attachment, "keys") : NULL;
     request->authority =
         str_or(pki_fingerprint(a, keys_file(a, job->payload.keys, "authority/ca.crt")), "");

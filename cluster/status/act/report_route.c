@@ -50,7 +50,12 @@ static void add_bucket(struct arena *a, const struct host_server *server, struct
     const struct offsite_coverage *coverage = &server->bucket.coverage;
     out->uploads = true;
     out->error = str_copy(a, server->bucket.error.text);
-    out->has_recipients = server->backups.has_recipients;
+    const struct cluster_record *record = datadir_record(a, server->host);
+    out->is_own = server->under_up && record != NULL &&
+                  !bucket_setting_same(
+                      bucket_setting_of(record),
+                      bucket_setting_in_use(record, &server->host->config.bucket, server->name));
+    out->has_recipients = is_set(server->backups.bucket.recipients);
     for (enum offsite_fault fault = 0; fault < OFFSITE_FAULTS; fault++) {
         if (server->bucket.faults[fault]) {
             out->faults = string_list_with(a, out->faults, offsite_fault_name(fault));

@@ -11,7 +11,8 @@ import unittest.mock
 
 from rigs import lan
 from rigs.harness import PINTLE, isolate, wait_for
-from fixtures.bucket import SECRET, FaultyProxy, S3Server, age_keygen, error_reply
+from fixtures.bucket import (SECRET, FaultyProxy, S3Server, age_keygen, clean_environment,
+                             error_reply)
 from rigs.loopback_hosts import MAPS, SECRETS, Case
 
 ENCRYPTION = """apiVersion: apiserver.config.k8s.io/v1
@@ -52,6 +53,56 @@ class Bucket(Case):
             return bucket["to"]["revision"] >= int(made["metadata"]["resourceVersion"]) and bucket
 
         return wait_for(find, despite=KeyError)
+
+    def await_uploader(self, host, prefix):
+        """Until that server has named itself among the members of a history below the prefix."""
+        def find():
+            member = host.ok("GET", "/pintle/v1/status")["member"]
+            return any("/members/" in name and member in name
+                       for name in self.s3.names(f"{self.prefix}/{prefix}/"))
+
+        wait_for(find, despite=(OSError, AssertionError))
+
+    def test_the_bucket_belongs_to_the_cluster_and_its_credentials_to_each_host(self):
+        def kinds():
+            return [(fault["host"], fault["kind"]) for fault in a.status()["faults"]]
+
+        keys = pathlib.Path(self.plane.dir, "keys")
+        keys.write_text(f"[default]\naws_access_key_id = {os.environ['AWS_ACCESS_KEY_ID']}\n"
+                        f"aws_secret_access_key = {SECRET}\n")
+        recipients = pathlib.Path(self.plane.dir, "recipients")
+        recipients.write_text(f"\ufeff# ours\r\n{self.recipient}\r\n", "utf-8")
+        self.enterContext(unittest.mock.patch.dict(os.environ, clean_environment(), clear=True))
+        flags = (f"--backup-url={self.s3.url(f'{self.prefix}/one', credentials_file=keys)}",
+                 f"--backup-recipients={recipients}")
+        a = self.a.up(*flags)
+        self.assertNotIn(self.plane.dir, pathlib.Path(a.dir, "cluster.json").read_text())
+        self.assertNotIn("cluster's", a.run("up", "--dry-run", *flags))
+        b = self.host("b", 2).up("--join", a.invite("--server"))
+        wait_for(lambda: ("b", "bucket-fails") in kinds())
+        shutil.copy(keys, f"{b.dir}/s3-credentials")
+        self.await_uploader(b, "one")
+        b.process.stop()
+        b.up(f"--backup-url={self.s3.url(f'{self.prefix}/two')}")
+        self.await_uploader(a, "two")
+        self.assertEqual(wait_for(lambda: a.status().get("bucket", {}).get("encryption")), "full")
+        a.run("backup", f"{self.plane.dir}/backup")
+        b.process.stop()
+        b.up("--unset=backup-url")
+        wait_for(lambda: "bucketLagSeconds" not in a.ok("GET", "/pintle/v1/status"),
+                 despite=(OSError, AssertionError))
+
+        copy = self.host("copy", 3)
+        os.mkdir(copy.dir, 0o700)
+        shutil.copy(keys, f"{copy.dir}/s3-credentials")
+        a.process.stop()
+        b.process.stop()
+        copy.start("restore", "--copy", f"{self.plane.dir}/backup", "--name=copy").ready()
+        self.assertNotIn("bucketLagSeconds", copy.status()["hosts"][0])
+        self.assertEqual(copy.status()["faults"], [])
+        copy.process.stop()
+        a.start("restore", "--force", f"{self.plane.dir}/backup").ready()
+        self.assertNotIn("bucketLagSeconds", a.status()["hosts"][0], "the uploads stay ended")
 
     def test_a_revision_from_before_a_rotation_stays_restorable(self):
         """The count alone decides here, as in a cluster without a retention."""
@@ -97,7 +148,7 @@ class Bucket(Case):
         a.up("--backup-retention=9d", *bucket("a"))
         await_days("a", 9)
         b.up()  # its copy of the record is outdated
-        await_days("b", 9)
+        self.await_uploader(b, "a")
         # The record has the retention, so no server saves the flag.
         self.assertNotIn("backup-retention", pathlib.Path(a.dir, "flags.yaml").read_text())
         a.run("backup", f"{self.plane.dir}/backup")
@@ -151,17 +202,19 @@ class Bucket(Case):
         self.assertIn("another key", new.run("restore", self.url, "--identity", stranger, status=1))
         self.assertEqual(os.listdir(new.dir), [])
         when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
-        for flags, maps in (([], {"first", "second"}), (["--to-time", when], {"first"}),
-                            (["--to-revision", secret["metadata"]["resourceVersion"]], set())):
+        history = f"--history={names[0].split('/')[-3]}"  # each restore begins another
+        for flags, maps in (([], {"first", "second"}), ([history, "--to-time", when], {"first"}),
+                            ([history, "--to-revision", secret["metadata"]["resourceVersion"]],
+                             set())):
             new.start("restore", self.url, "--identity", self.identity, "--name=new", *flags)
             new.ready()
             self.assertEqual(new.maps(), maps)
             self.assertEqual(new.ok("GET", f"{SECRETS}/s")["data"], secret["data"])
-            self.assertNotIn("bucketLagSeconds", new.status()["hosts"][0])
+            self.await_report(new, new.ok("POST", MAPS, {"metadata": {"name": "restored"}}))
             self.assertNotIn("download", os.listdir(new.dir))
             new.process.stop()
         self.assertNotIn("backup", pathlib.Path(new.dir, "flags.yaml").read_text())
-        self.assertEqual(self.s3.names(self.prefix), names)
+        self.assertLess(set(names), set(self.s3.names(self.prefix)))
 
     @lan.soak
     def test_a_new_encryption_key_writes_only_once_the_bucket_has_it(self):

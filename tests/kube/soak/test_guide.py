@@ -113,8 +113,9 @@ class Guide(lan.TestCase):
         a.power_off()
 
         b = self.host("b", 1, pods=True)
+        b.sh(f"install -D -m 600 {self.folder}/s3-credentials {lan.HOME}/s3-credentials")
         follow(b, "backup-restore", "Restore from a bucket", replace={
-            BUCKET: url, "backup.key": identity, "/root/": f"{self.folder}/"})
+            BUCKET: url, "backup.key": identity})
         self.assertTrue(b.has("kept"))
         b.await_health()
 

@@ -13,6 +13,10 @@
 
 extern const struct option_group bucket_upload_options, bucket_download_options;
 
+/* Merges the flags that `up` was given with the kept ones (cluster/up/kept_flags.h). A change of
+ * the bucket starts from the one that this server uses, and gets --share-bucket. */
+const char *const *bucket_merge_flags(const struct flag_set *given, const char *const *kept);
+
 /* Refuse flags that are malformed, or would upload in the clear unasked. */
 void bucket_check_flags(const struct program *p);
 

@@ -4,6 +4,7 @@
 #include <libgen.h>
 #include <unistd.h>
 
+#include "api/age/age.h"
 #include "base/files.h"
 #include "base/ip.h"
 #include "base/url.h"
@@ -74,6 +75,17 @@ static const char *const *fixed_addresses(const struct program *p)
     return addresses;
 }
 
+struct bucket_flags bucket_flags_in(const struct flag_set *flags)
+{
+    struct arena *a = flags->arena;
+    struct bucket_flags own = bucket_flags_of(
+        a, option_given(flags, OPT_BACKUP_URL) ? flag_text(flags, OPT_BACKUP_URL) : NULL,
+        age_recipients_text(a, flag_text(flags, OPT_BACKUP_RECIPIENTS)),
+        option_on(flags, OPT_BACKUP_UNENCRYPTED));
+    own.shares = option_on(flags, OPT_SHARE_BUCKET);
+    return own;
+}
+
 /* Only `server` and `up` have these flags. */
 static void add_server_flags(const struct program *p, struct host_config *config)
 {
@@ -90,6 +102,7 @@ static void add_server_flags(const struct program *p, struct host_config *config
     config->api_prefix = flag_text(f, OPT_ETCD_PREFIX);
     config->secure_port = flag_number(f, OPT_SECURE_PORT);
     config->peer_port = option_number(f, OPT_STORE_PORT, 1, UINT16_MAX - 1) + 1;
+    config->bucket = bucket_flags_in(f);
     config->requested = (struct requested_settings){
         .service_ranges = given_text(f, OPT_SERVICE_CLUSTER_IP_RANGE),
         .pod_ranges = given_text(f, OPT_CLUSTER_CIDR),

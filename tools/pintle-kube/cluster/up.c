@@ -72,21 +72,6 @@ static const char *const *kept_words(const struct flag_set *set)
                   : NULL;
 }
 
-/* A kept --backup-unencrypted ends when the recipients change. Otherwise it would still permit plain
- * uploads when they are dropped by mistake, long after. */
-static const char *const *merge_kept(const struct flag_set *set, const char *const *kept,
-                                     const char *const *unset, const char *const *words)
-{
-    struct arena *a = set->arena;
-    const char *const *rest = kept_flags_drop(a, kept, unset);
-    const char *const *merged = kept_flags_merge(a, rest, words);
-    if (str_eq(flag_text(options_like(set, kept), OPT_BACKUP_RECIPIENTS),
-               flag_text(options_like(set, merged), OPT_BACKUP_RECIPIENTS))) {
-        return merged;
-    }
-    return kept_flags_merge(a, kept_flags_drop(a, rest, STRINGS("backup-unencrypted")), words);
-}
-
 /* The command line counts before --config, and that before the kept flags. */
 static void merge_flags(struct flag_set *set)
 {
@@ -98,14 +83,12 @@ static void merge_flags(struct flag_set *set)
     }
     const struct flag_set *given = options_like(set, words);
     datadir_require_access(given);
-    const char *const *unset = option_list(given, OPT_UNSET);
-    STRINGS_EACH (key, unset) {
+    STRINGS_EACH (key, option_list(given, OPT_UNSET)) {
         if (!flags_find(set, kept_flag_name(a, *key), &(size_t){0})) {
             options_fail("--unset: there is no flag %s", str_quote(a, kept_flag_name(a, *key)));
         }
     }
-    const struct flag_set *merged =
-        options_like(set, merge_kept(set, kept_words(given), unset, words));
+    const struct flag_set *merged = options_like(set, bucket_merge_flags(given, kept_words(given)));
     memcpy(set->values, merged->values, sizeof(set->values));
     guess_check_disable(set);
 }
@@ -190,7 +173,7 @@ static struct up_facts gather(struct program *p, const struct join_token *token,
         .wanted = kept_flags_lasting(a, options_words(a, p->flags)),
         .requested = p->host.config.requested,
         .runs_node = p->host.config.runs_node,
-        .uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL,
+        .bucket = p->host.config.bucket,
         .by_service = by_service,
     };
     facts.requested.has_nodes = true;
