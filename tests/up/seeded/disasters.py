@@ -1,4 +1,5 @@
 """The episodes that end with a restore or a recovery, and the return of the other hosts."""
+import contextlib
 import shutil
 import time
 
@@ -7,6 +8,7 @@ from .promises import NO_LOSS, ONE_CLUSTER, require
 from .routine import Routine
 from .world import CHOICES, DISCARD, PLAN
 
+FATES = ["run on", "stop", "lose power"]
 EVENTS = [
     "a restore refuses while old members answer", "a restore goes to a revision",
     "a restore takes the backup's access", "a restore runs on a blank host",
@@ -60,22 +62,31 @@ class Disasters(Routine):
     def note_last_shared(self):
         self.last_shared = max(w.revision for w in self.ledger.all() if w.cluster == self.cluster)
 
+    def cut_off(self, survivor, gone):
+        """The other members are stopped, lose their power, or run on behind a partition. Returns
+        whether the survivor has all their writes."""
+        fate = self.random.choice(["run on", *FATES, "differ"])
+        is_idle = fate in ("stop", "lose power") and self.chance(0.7)
+        with self.ledger.pause() if is_idle else contextlib.nullcontext():
+            if is_idle:
+                self.pairs_of(survivor)  # a linearizable read, for which it has to catch up
+            self.note_last_shared()
+            self.network.split(gone)
+            for other in gone:
+                own = fate if fate != "differ" else self.random.choice(FATES)
+                self.note(f"{other} will {own}")
+                if own == "stop":
+                    other.kill()
+                elif own == "lose power":
+                    self.power_off(other)
+            survivor.kill()
+        return is_idle
+
     def after_disaster(self, verb, survivor, words):
-        """The other members are stopped, lose their power, or run on behind a partition."""
         gone, host = self.others(survivor), survivor
         if is_blank := verb == "restore" and self.chance(0.3):
             self.await_archive(survivor)
-        self.note_last_shared()
-        self.network.split(gone)
-        fate = self.random.choice(["run on", "run on", "stop", "lose power", "differ"])
-        for other in gone:
-            own = self.random.choice(["run on", "stop", "lose power"]) if fate == "differ" else fate
-            self.note(f"{other} will {own}")
-            if own == "stop":
-                other.kill()
-            elif own == "lose power":
-                self.power_off(other)
-        survivor.kill()
+        was_idle = self.cut_off(survivor, gone)
         if is_blank:
             gone, host = self.members, self.add_machine()
             self.network.split(gone)
@@ -90,8 +101,9 @@ class Disasters(Routine):
         if verb == "restore" and "--backup-access" not in words and self.chance(0.2):
             self.undo(self.random.choice([o for o in gone if o is not survivor]), gone, *before)
         else:
-            # A blank host cannot know of its peers' later history.
-            self.rejoin(gone, needs_no_flag=verb == "restore" and not has_run_on
+            # A blank host cannot know of its peers' later history. A host that has crashed and
+            # booted cannot date a write that it had not archived.
+            self.rejoin(gone, needs_no_flag=verb == "restore" and was_idle and not has_run_on
                         and PLAN.findall(said)[-1][1] == history)
 
     def undo(self, host, gone, cluster, kept_until):

@@ -1,5 +1,6 @@
 """A client for each host, and the record of what the hosts have acknowledged and admitted."""
 import collections
+import contextlib
 import itertools
 import threading
 import time
@@ -27,9 +28,10 @@ class Ledger:
         self.ended = ()  # rights
         self.breaches = []  # the hosts that have admitted one of those, each with its name
         self.ends = threading.Event()
+        self.writing = {}  # a lock for each host, which its client holds during a write
 
     def add_writer(self, machine):
-        self.writes[machine] = []
+        self.writes[machine], self.writing[machine] = [], threading.Lock()
         self.threads.append(threading.Thread(target=self.write, args=(machine,), daemon=True))
         self.threads[-1].start()
 
@@ -49,8 +51,9 @@ class Ledger:
         application = self.application
         with client.connect(machine, application or client.root_of(machine)) as connection:
             while application is self.application and not connection.closed:
-                key, sent_s = next(keys), time.monotonic()
-                answer = client.call(connection, "KV/Put", client.strings(key, key))
+                with self.writing[machine]:
+                    key, sent_s = next(keys), time.monotonic()
+                    answer = client.call(connection, "KV/Put", client.strings(key, key))
                 if answer.code == client.OK:
                     header = client.read_fields(answer.fields[1][0])
                     self.writes[machine].append(Write(*header[1], *header[3], key, sent_s))
@@ -63,6 +66,14 @@ class Ledger:
             # The operator may have given the right back while the request was under way.
             if client.read(machine, right.tls, right.key).code == client.OK and ended is self.ended:
                 self.breaches.append((machine, right.name))
+
+    @contextlib.contextmanager
+    def pause(self):
+        """No write is under way meanwhile."""
+        with contextlib.ExitStack() as stack:
+            for lock in self.writing.values():
+                stack.enter_context(lock)
+            yield
 
     def all(self):
         return [write for writes in list(self.writes.values()) for write in list(writes)]
