@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -172,6 +173,13 @@ SIMULATE(chmod, int, const char *path, mode_t mode)
 SIMULATE(fchmod, int, int fd, mode_t mode)
 {
     return 0;
+}
+
+/* Each file system is of an unknown kind, which counts as local. */
+SIMULATE(statfs, int, const char *path, struct statfs *out)
+{
+    *out = (struct statfs){0};
+    return find(path) != NULL ? 0 : -1;
 }
 
 SIMULATE(statvfs, int, const char *path, struct statvfs *out)
