@@ -6,11 +6,12 @@ import re
 import shutil
 import unittest.mock
 
-from fixtures.bucket import S3Server
 from rigs import lan
 from rigs.harness import wait_for
 from rigs.loopback_hosts import MAPS, call, main, secret_of
 from hosts.test_credentials import AccessCase
+
+from fixtures.bucket import S3Server  # isort: skip (importing rigs finds this package)
 
 
 class Case(AccessCase):
