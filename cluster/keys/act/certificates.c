@@ -208,16 +208,10 @@ static bool issuer_is_new(struct arena *a, const struct host *host, const char *
 {
     struct slice before = datadir_read(a, host, ISSUED_FOR, error);
     struct slice now = read_of(a, host, stem, "crt", error);
-    STRINGS_EACH (former, pki_split(a, before)) {
-        if (str_eq(str_or(pki_fingerprint(a, slice_str(*former)), ""),
-                   str_or(pki_fingerprint(a, now), ""))) {
-            return false;
-        }
-        if (str_eq(stem, administrator.issuer_stem)) {
-            break;
-        }
-    }
-    return true;
+    return str_eq(stem, administrator.issuer_stem)
+               ? !str_eq(str_or(pki_fingerprint(a, before), ""),
+                         str_or(pki_fingerprint(a, now), ""))
+               : strstr((const char *)before.data, (const char *)now.data) == NULL;
 }
 
 /* Issues the certificate if it is needed. One that the operator has supplied stays until it expires,
