@@ -43,7 +43,7 @@ enum err process_limits_check_threads(const struct config *c, struct err_ctx *ec
     return OK;
 }
 
-static rlim_t soft_limit(int resource)
+static rlim_t soft_limit(unsigned resource)
 {
     struct rlimit limit;
     return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : RLIM_INFINITY;
