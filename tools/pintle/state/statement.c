@@ -17,7 +17,7 @@
 static const char *const *read_line(struct arena *a, const char *line, uint64_t *out, size_t n)
 {
     const char *const *words = str_split(a, line, ' ');
-    bool is_good = string_list_count(words) >= n + 2;
+    bool is_good = string_list_count(words) >= n + 2 && *words[n] != '\0' && *words[n + 1] != '\0';
     for (size_t i = 0; is_good && i < n; i++) {
         char *end = NULL;
         out[i] = strtoull(words[i], &end, 16);

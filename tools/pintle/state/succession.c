@@ -311,7 +311,7 @@ static void judge(const struct succession *s, struct round *r, const struct stat
 
 static const char *first_url(struct arena *a, char *const *urls)
 {
-    return host_record_member(a, 0, "", urls[0], "")->peer_url; /* as one printable word */
+    return host_record_member(a, 0, "", str_or(urls[0], "-"), "")->peer_url; /* as one word */
 }
 
 static void check(void *state, struct round *r)
