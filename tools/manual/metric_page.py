@@ -45,9 +45,8 @@ def metrics_in(path: Path) -> dict[str, str]:
         return {}
     header = path.with_suffix(".h")
     # A name that a second file needs is a macro in one of the folder's headers.
-    macros = [line for other in sorted(path.parent.glob("*.h"))
-              for line in re.findall(rf"(?m)^#define \w+ +{NAME.replace('(', '(?:', 1)}\n",
-                                     other.read_text("utf-8"))]
+    macros = [found[0] for other in sorted(path.parent.glob("*.h"))
+              for found in re.finditer(rf"(?m)^#define \w+ +{NAME}\n", other.read_text("utf-8"))]
     source = expanded("".join(macros) + (header.read_text("utf-8") if header.exists() else "")
                       + source)
     return ({name: "" for name in re.findall(NAME, source) if TYPICAL.fullmatch(name)}

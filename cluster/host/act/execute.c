@@ -124,11 +124,9 @@ static const char *set_store_aside(struct arena *a, const struct host *host,
 static const char *refound_store(struct arena *a, const struct host *host, uint64_t bump,
                                  struct host_payload *payload)
 {
-    struct restore_content content = {0};
-    (void)!store_files_read_own(a, host, &content);
-    payload->taken = content.position;
     /* The log may end with a revocation that the file has yet to get. */
     const char *error = revocations_keep(a, host, &payload->revocations);
+    payload->taken = payload->revocations.position;
     return error != NULL ? error
                          : store_files_refound(a, host, bump, &payload->aside, &payload->revision);
 }

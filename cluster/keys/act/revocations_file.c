@@ -35,6 +35,7 @@ const char *revocations_keep(struct arena *a, const struct host *host,
     struct restore_content own = {0};
     const char *unread = datadir_has_store(a, host) ? store_files_read_own(a, host, &own) : NULL;
     found->unread = str_or(found->unread, unread);
+    found->position = own.position;
     revocations_add(found, own.revocations);
     found->newest = found->n > 0 ? revocations_newest(a, found->states, found->n) : NULL;
     return found->newest != NULL ? revocations_save(a, host, found->newest) : NULL;

@@ -20,6 +20,7 @@ struct revocations_found {
     size_t n;
     const struct revocations *newest; /* the result of revocations_keep; NULL: nothing is known */
     const char *unread;               /* why this host's file or store was skipped; else NULL */
+    struct store_position position;   /* of this host's store, which revocations_keep has read */
 };
 
 /* `state` may be NULL. */

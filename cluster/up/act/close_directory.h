@@ -1,7 +1,8 @@
 /* close_directory.h - keeps other users from writing in a host's data directory.
  *
- * What        Whoever can write there can replace the flags and keys that root reads. `up` makes a
- *             new directory private, but one that exists already, as a mount point does, may be open.
+ * What        A user who can write in the data directory can replace the flags and keys that root
+ *             reads. `up` creates that directory with the mode 700, but an existing one, such as a
+ *             mount point, may have any mode.
  * Callers     the command `up`.
  * Thread      the arena's owner.
  */
