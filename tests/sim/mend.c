@@ -16,36 +16,26 @@ static bool is_of(const struct sim *s, const struct directory *d, uint64_t owner
     return d->owner == owner && lineage_resolve(s, d->history, &d->shadow) == h;
 }
 
-/* The member has promised something in `h` that only another of its directories holds. */
-static bool has_forgotten(const struct node *n, const struct sim_history *h)
+/* A member in doubt gives no vote until it has caught up, even if it has forgotten nothing. */
+static bool is_sound(const struct wound *w)
 {
-    const struct directory *d = n->sim->shelf;
-    while (d != NULL && !(d->outdated && is_of(n->sim, d, n->id, h))) {
-        d = d->next;
-    }
-    return d != NULL;
-}
-
-static bool is_sound(const struct node *n, const struct sim_history *h, const struct wound *w)
-{
-    return !w->open && !(w->doubts && has_forgotten(n, h));
+    return !w->open && !w->doubts;
 }
 
 static bool has_mounted(const struct node *n, const struct sim_history *h)
 {
-    return lineage_of(n) == h && !n->forked && is_sound(n, h, &n->wound);
+    return lineage_of(n) == h && !n->forked && is_sound(&n->wound);
 }
 
-/* The member's oldest sound directory of `h` on the shelf; NULL. */
+/* A sound directory of the member in `h`, from the shelf; NULL. */
 static struct directory *shelved(const struct node *n, const struct sim_history *h)
 {
-    struct directory *best = NULL;
     for (struct directory *d = n->sim->shelf; d != NULL; d = d->next) {
-        if (is_of(n->sim, d, n->id, h) && !d->outdated && !d->forked && is_sound(n, h, &d->wound)) {
-            best = best == NULL || best->wound.doubts ? d : best;
+        if (is_of(n->sim, d, n->id, h) && !d->outdated && !d->forked && is_sound(&d->wound)) {
+            return d;
         }
     }
-    return best;
+    return NULL;
 }
 
 static bool has_quorum(struct sim *s, const struct sim_history *h)
