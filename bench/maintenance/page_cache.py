@@ -1,6 +1,7 @@
 """Evicts a server's files from the page cache, also while it runs, and leaves other files there."""
 import contextlib
 import ctypes
+import errno
 import os
 import re
 from pathlib import Path
@@ -8,6 +9,9 @@ from pathlib import Path
 PROCESS_MADVISE = 440  # the system call has this number on amd64 and on arm64
 MADV_PAGEOUT = 21
 STEP_BYTES = 1 << 30  # one call takes less than 2 GiB
+# A defragmentation maps another file, so a range that was listed may be gone, or locked, by now.
+MAPPINGS_CHANGED = (errno.ENOMEM, errno.EINVAL)
+ATTEMPTS = 20
 
 
 def unlocked_mappings(pid: int, folder: Path) -> list[tuple[int, int]]:
@@ -35,8 +39,15 @@ def page_out(pid: int, folder: Path) -> None:
 
 def evict(folder: Path, pid: int | None) -> None:
     """`pid` is the running server, if any. POSIX_FADV_DONTNEED skips mapped and dirty pages."""
-    if pid is not None:
-        page_out(pid, folder)
+    attempts_left = ATTEMPTS
+    while pid is not None:
+        try:
+            page_out(pid, folder)
+            break
+        except OSError as error:
+            attempts_left -= 1
+            if error.errno not in MAPPINGS_CHANGED or not attempts_left:
+                raise
     for path in filter(Path.is_file, folder.rglob("*")):
         with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
             os.fdatasync(file.fileno())

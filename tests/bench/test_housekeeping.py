@@ -45,7 +45,8 @@ class Housekeeping(unittest.TestCase):
         for job in JOBS:
             with self.subTest(job):
                 row = self.rows[job]
-                self.assertEqual((row["failure"], row["calls"]["failed"]), ("", 0))
+                self.assertEqual(row["failure"], "")
+                self.assertEqual(row["calls"]["failed"], 0, row["notes"])
                 self.assertGreater(row["calls"]["sent"], 0)
         self.assertEqual(self.status, 0)
 
