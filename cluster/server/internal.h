@@ -26,6 +26,8 @@ struct server_pass {
     int64_t revision;              /* of the record; 0 without one */
     int64_t store_revision;        /* of the whole store, at the last read */
     bool in_doubt;                 /* a write has failed, but may yet take effect */
+    /* The store was too full to note this server's restore, so only `record` has its history. */
+    bool lacks_restore;
 };
 
 /* --- stored.c. Its keys lie outside /registry, so no webhook or API user can reach them. --- */

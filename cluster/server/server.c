@@ -81,6 +81,7 @@ static const char *store_record(struct server_pass *s, struct cluster_record *re
         log_warn(server->host->log, "cannot store the cluster's record", F_STR("error", error));
     }
     server->settings = record;
+    server->owes_record = error != NULL;
     return NULL;
 }
 
@@ -156,8 +157,10 @@ const char *host_server_open(struct host_server *server)
         }
         arena_destroy(&s.arena);
     }
-    const char *error =
-        server->settings != NULL ? record_save(host->arena, path, server->settings) : NULL;
+    /* Until the store has noted a restore, the copy has to keep its mark for the next start. */
+    bool saves =
+        server->settings != NULL && !(server->owes_record && copy != NULL && copy->restored);
+    const char *error = saves ? record_save(host->arena, path, server->settings) : NULL;
     if (error != NULL) {
         log_warn(host->log, "cannot save the cluster's record", F_STR("error", error));
     }

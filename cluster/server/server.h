@@ -74,6 +74,7 @@ struct host_server {
     } backups;
 
     struct cluster_record *settings; /* the record that this server was started with */
+    bool owes_record;                /* the store refused `settings` at the start */
     struct offsite_report bucket;    /* the store's latest report on its uploads */
     struct err_ctx backup_error;     /* the error of its latest backup */
     struct backup_report backup_report;

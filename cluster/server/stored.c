@@ -5,6 +5,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/store/at_once.h"
+#include "cluster/restore/history.h"
 #include "cluster/server/internal.h"
 
 /* "+" and "," sort before every character that a name can have. So the range from NAME to "NAME,"
@@ -141,13 +142,23 @@ const char *stored_read_record(struct server_pass *s)
     const char *error = stored_get(s, RECORD_KEY, false, &value);
     s->record = value.text != NULL ? record_parse(s->arena, slice_str(value.text)) : NULL;
     s->revision = value.revision;
+    const struct cluster_record *own = s->server->settings;
+    s->lacks_restore =
+        s->server->owes_record && s->record != NULL && history_compare(s->record, own) < 0;
+    if (s->lacks_restore) {
+        s->record->epoch = own->epoch;
+        s->record->history = own->history;
+        bucket_setting_keep_later(s->record, own);
+    }
     return error;
 }
 
 static const char *put_record(struct server_pass *s, const struct cluster_record *record)
 {
-    return stored_put(s, RECORD_KEY, kube_json_text(s->arena, record_encode(s->arena, record)),
-                      &s->revision);
+    const char *error = stored_put(
+        s, RECORD_KEY, kube_json_text(s->arena, record_encode(s->arena, record)), &s->revision);
+    s->lacks_restore &= error != NULL;
+    return error;
 }
 
 const char *stored_write_record(struct server_pass *s)

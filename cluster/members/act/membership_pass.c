@@ -149,8 +149,8 @@ static const char *reconcile(struct server_pass *s, bool *hurries)
     if (error != NULL) {
         return error;
     }
-    bool is_stored = s->record != NULL;
-    s->record = is_stored ? s->record : record_copy(a, server->settings);
+    bool is_stored = s->record != NULL && !s->lacks_restore;
+    s->record = s->record != NULL ? s->record : record_copy(a, server->settings);
     server_failover_follow(server->failover, s->record);
     const struct cluster_view *view = read_view(s);
     struct membership_plan *plan = xarena_alloc(a, sizeof(*plan));
@@ -167,7 +167,8 @@ static const char *reconcile(struct server_pass *s, bool *hurries)
      * the flag again. */
     s->record->history.unwritten &= !server->is_written;
     const char *save_error =
-        record_save(a, datadir_path(a, server->host, DATADIR_RECORD), s->record);
+        s->lacks_restore ? NULL
+                         : record_save(a, datadir_path(a, server->host, DATADIR_RECORD), s->record);
     const char *publish_error = view->leads ? server_publish(s) : NULL;
     return str_or(error, str_or(save_error, publish_error));
 }

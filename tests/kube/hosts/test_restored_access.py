@@ -1,5 +1,6 @@
 """A restore takes data back, and no revocation. The servers have no pods."""
 import glob
+import json
 import os
 import pathlib
 import re
@@ -136,6 +137,18 @@ class OneServer(Case):
         self.assertIn(lost_id, str(a.ok("GET", "/pintle/v1/credentials")))
         self.assertEqual(self.code(lost), 401)
         self.assertEqual(a.call("GET", f"{MAPS}/m0")[0], 200)
+
+        def record():
+            return json.loads(pathlib.Path(a.dir, "cluster.json").read_text())
+
+        self.assertIn(lost_id, self.listed())
+        epoch = record()["epoch"]
+        a.crash()
+        self.assertIn(lost_id, a.up().run("credentials"))
+        a.crash()
+        a.up("--store-flag=--quota-backend-bytes=500000000")
+        wait_for(lambda: lost_id not in self.listed() and not record().get("restored"))
+        self.assertEqual(record()["epoch"], epoch)
 
 
 class ThreeServers(Case):
