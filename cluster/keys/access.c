@@ -11,6 +11,7 @@ static const struct shape_member credential_shape[] = {
     {SHAPE(struct credential, role, "role", SHAPE_TEXT)},
     {SHAPE(struct credential, namespace, "namespace", SHAPE_TEXT)},
     {SHAPE(struct credential, authority, "authority", SHAPE_TEXT)},
+    {SHAPE(struct credential, history, "history", SHAPE_TEXT)},
     {SHAPE(struct credential, expires_s, "expires", SHAPE_INT)},
     {0},
 };
@@ -93,8 +94,10 @@ static void drop_credentials(struct access_list *list, const struct access_chang
     size_t n = 0;
     for (size_t i = 0; i < list->n_credentials; i++) {
         const struct credential *c = &list->credentials[i];
+        bool is_spared = is_set(change->spared_history) &&
+                         str_eq(str_or(c->history, ""), change->spared_history);
         if (!str_eq(c->id, str_or(change->revoke_id, "")) &&
-            !str_eq(c->user, str_or(change->bar_user, "")) &&
+            (is_spared || !str_eq(c->user, str_or(change->bar_user, ""))) &&
             !(needs_room && c->expires_s < now_s)) {
             list->credentials[n++] = *c;
         }

@@ -28,6 +28,7 @@ struct credential {
     const char *namespace; /* "": all */
     int64_t expires_s;     /* since 1970 */
     const char *authority; /* the fingerprint of the CA that has signed it */
+    const char *history;   /* the name of the one in which it was made; "": unknown */
 };
 
 struct access_list {
@@ -44,6 +45,9 @@ struct access_change {
     struct credential add;
     const char *revoke_id;
     const char *bar_user; /* this also revokes that user's credentials */
+    /* If set, the bar is from before a restore, and spares the credentials that were made in this
+     * history. It is not part of the JSON. */
+    const char *spared_history;
     const char *unbar_user;
     const char *const *revoke_keys;
 };

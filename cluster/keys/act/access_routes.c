@@ -5,6 +5,7 @@
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/json.h"
 #include "api/tls/pki.h"
+#include "cluster/restore/history.h"
 #include "cluster/server/internal.h"
 
 #define COPY_MS 1000u /* the age at which a loop's copy is read again from the local member */
@@ -147,6 +148,7 @@ struct kube_status *route_change_credentials(struct server_pass *s, struct route
         !shape_decode(a, access_change_shape, call->body, &change)) {
         return kube_bad_request(a, "the body is no change of credentials");
     }
+    change.add.history = history_name(a, s->server->settings);
     const char *refusal = NULL;
     const char *error = server_change_access(s, &change, &call->answer, &refusal);
     if (refusal != NULL) {

@@ -98,6 +98,7 @@ static const char *refuse(struct server_pass *s, const struct revocations *state
     const struct access_change change = {
         .revoke_id = str_starts(subject, SUBJECT_KUBECONFIG) ? name : NULL,
         .bar_user = str_starts(subject, SUBJECT_USER) ? name : NULL,
+        .spared_history = state->history,
         .revoke_keys = str_starts(subject, SUBJECT_ADMIN) ? STRINGS(name) : NULL};
     const char *refusal = NULL;
     const char *error = server_change_access(s, &change, &(struct val *){NULL}, &refusal);

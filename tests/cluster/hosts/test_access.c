@@ -72,6 +72,23 @@ static void changes_decide_who_counts_also_when_repeated(void **state)
     arena_destroy(&a);
 }
 
+static void a_bar_from_before_a_restore_spares_what_was_made_since(void **state)
+{
+    (void)state;
+    struct arena *a = xarena_create(0);
+    struct access_list *list = parse(a, "{}");
+    assert_null(apply(a, list, KIM));
+    assert_null(apply(a, list, "{\"add\":{\"id\":\"old\",\"user\":\"kim\",\"history\":\"0\"}}"));
+    assert_null(apply(a, list, "{\"add\":{\"id\":\"new\",\"user\":\"kim\",\"history\":\"1\"}}"));
+    const struct access_change repeated = {.bar_user = "kim", .spared_history = "1"};
+    assert_null(access_apply(a, list, &repeated, NOW_S));
+    assert_int_equal(list->n_credentials, 1);
+    assert_non_null(access_find(list, "new"));
+    assert_null(apply(a, list, "{\"barUser\":\"kim\"}"));
+    assert_int_equal(list->n_credentials, 0);
+    arena_destroy(&a);
+}
+
 static void a_full_list_drops_only_expired_credentials(void **state)
 {
     (void)state;
@@ -120,6 +137,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(changes_decide_who_counts_also_when_repeated),
         cmocka_unit_test(a_damaged_list_is_not_an_empty_one),
+        cmocka_unit_test(a_bar_from_before_a_restore_spares_what_was_made_since),
         cmocka_unit_test(a_full_list_drops_only_expired_credentials),
         cmocka_unit_test(the_cluster_cannot_bar_itself_and_keeps_unknown_members),
     };

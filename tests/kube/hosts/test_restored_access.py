@@ -156,16 +156,20 @@ class ThreeServers(Case):
     @lan.soak
     def test_a_server_that_follows_brings_its_revocations(self):
         a, b, c = self.three()
-        lost, lost_id = self.admin("kim")
+        (lost, lost_id), (barred, _) = self.admin("kim"), self.admin("ann")
         morning = self.back_up()
         c.process.stop()
         a.run("revoke", lost_id)
+        a.run("revoke", "--user=ann")
         a.crash()
         b.crash()
         c.start("restore", morning, "--gone=a,b").ready()
         self.assertEqual(self.code(lost, host=c), 200)
+        newer = self.keep(c.run("invite", "--user=ann", "--role=cluster-admin"))
         self.assertEqual(self.code(lost, host=a.start("up").ready()), 401)
-        wait_for(lambda: self.code(lost, host=c) == 401)
+        wait_for(lambda: self.code(lost, host=c) == self.code(barred, host=c) == 401)
+        wait_for(lambda: c.ok("GET", "/pintle/v1/credentials").get("barredUsers") == ["ann"])
+        self.assertEqual(self.code(newer, host=c), 200)
 
 
 if __name__ == "__main__":
