@@ -34,7 +34,8 @@ struct age_stream; /* opaque */
  * key on each line. ERR_INVALID says what is wrong, also for a file or a list without keys. */
 MUST_CHECK enum err age_recipients_add(struct age_recipients *recipients, const char *list,
                                        struct err_ctx *ec);
-/* The keys that such a list names, themselves and with commas; "" if the list is not valid. */
+/* The keys that such a list names, themselves and with commas. NULL if a key is not valid, or a
+ * file cannot be read. */
 const char *age_recipients_text(struct arena *a, const char *list);
 /* Add the keys of a file that age-keygen wrote. */
 MUST_CHECK enum err age_identities_add(struct age_identities *identities, const char *path,

@@ -190,7 +190,7 @@ const char *age_recipients_text(struct arena *a, const char *list)
     struct bytes joined = {0};
     enum err e = list[0] != '\0' ? add_list(list, add_text, &joined, &(struct err_ctx){{0}}) : OK;
     const char *text = str_take_bytes(a, &joined);
-    return e == OK ? text : "";
+    return e == OK ? text : NULL;
 }
 
 enum err age_identities_add(struct age_identities *identities, const char *path, struct err_ctx *ec)

@@ -15,7 +15,9 @@ struct bucket_flags bucket_flags_of(struct arena *a, const char *url, const char
                                     bool unencrypted)
 {
     struct bucket_flags own = {
-        .setting = {.url = url, .recipients = keys, .unencrypted = unencrypted && !is_set(keys)}};
+        .setting = {.url = url,
+                    .recipients = str_or(keys, ""),
+                    .unencrypted = unencrypted && keys != NULL && !is_set(keys)}};
     const char *mark = url != NULL ? strchr(url, '?') : NULL;
     if (mark == NULL) {
         return own;

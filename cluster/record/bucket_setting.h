@@ -21,7 +21,8 @@ struct bucket_flags {
     bool shares;                   /* --share-bucket */
 };
 
-/* `url` may be NULL. `keys` are the public keys themselves, not files of them. */
+/* `url` may be NULL. `keys` are the public keys themselves, not files of them. They are NULL if
+ * they could not be read, and the setting then permits no upload. */
 struct bucket_flags bucket_flags_of(struct arena *a, const char *url, const char *keys,
                                     bool unencrypted);
 /* Appends options, which may be NULL, to a bucket's URL. An empty URL stays empty. */

@@ -131,11 +131,11 @@ static struct cluster_record *record_in(struct arena *a, const struct val *attac
 {
     struct cluster_record *record = record_decode(a, val_at(attachment, "record"));
     const struct val *flags = val_at(attachment, "flags");
-    const char *recipients = val_str(flags, "backup-recipients");
     const struct val *plain = val_at(flags, "backup-unencrypted");
-    const struct bucket_flags former = bucket_flags_of(
-        a, val_str(flags, "backup-url"), age_recipients_text(a, recipients),
-        !is_set(recipients) && (val_bool(plain, "") || val_str_is(plain, "", "true")));
+    const struct bucket_flags former =
+        bucket_flags_of(a, val_str(flags, "backup-url"),
+                        age_recipients_text(a, val_str(flags, "backup-recipients")),
+                        val_bool(plain, "") || val_str_is(plain, "", "true"));
     if (record != NULL && record->servers[0].enrolled && bucket_setting_of(record).serial == 0) {
         bucket_setting_apply(record, &former, "");
     }

@@ -62,6 +62,13 @@ static void paths_and_profiles_stay_on_the_host(void **state)
                         "s3://c?ca-file=/c&profile=x&credentials-file=%2Fk");
 }
 
+static void recipients_that_cannot_be_read_permit_no_plain_upload(void **state)
+{
+    assert_true(bucket_flags_of(*state, "s3://b", "", true).setting.unencrypted);
+    assert_false(bucket_flags_of(*state, "s3://b", "age1", true).setting.unencrypted);
+    assert_false(bucket_flags_of(*state, "s3://b", NULL, true).setting.unencrypted);
+}
+
 static void a_restore_keeps_the_later_bucket_and_a_copy_has_none(void **state)
 {
     struct arena *a = *state;
@@ -83,6 +90,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(each_start_has_its_bucket, a),
         cmocka_unit_test_prestate(paths_and_profiles_stay_on_the_host, a),
+        cmocka_unit_test_prestate(recipients_that_cannot_be_read_permit_no_plain_upload, a),
         cmocka_unit_test_prestate(a_restore_keeps_the_later_bucket_and_a_copy_has_none, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -96,6 +96,10 @@ void bucket_check_flags(const struct program *p)
     enum err e =
         recipients != NULL ? age_recipients_add(&(struct age_recipients){0}, recipients, &ec) : OK;
     options_require(err_wrap(&ec, e, "--backup-recipients"), &ec);
+    /* The keys in use come from an earlier reading, which may have failed. */
+    if (recipients != NULL && !is_set(p->host.config.bucket.setting.recipients)) {
+        options_fail("--backup-recipients: the keys could not be read; try again");
+    }
 }
 
 const struct offsite_request *bucket_request_of(struct program *p)
