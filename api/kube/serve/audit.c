@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/config_file.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
@@ -21,6 +22,7 @@
 /* These paths carry the settings that replace a dead sink, so no sink may delay or refuse them. */
 #define HOST_ROUTES "/pintle/v1/"
 #define HOST_AGENT "pintle-kube/" /* of the requests that their handlers make in the process */
+#define ACCESS_AGENT "pintle-kube-access/" /* of `invite`, `credentials` and `revoke` */
 
 #define SCRATCH_BYTES 8192u  /* holds an event without bodies */
 #define AGENT_BYTES_MAX 1024 /* as upstream; the rest is cut off */
@@ -401,11 +403,12 @@ static bool is_vital(const struct kube_request *r)
     bool is_health =
         !t->is_resource && (str_starts(r->path, "/healthz") || str_starts(r->path, "/livez") ||
                             str_starts(r->path, "/readyz"));
+    const char *agent = str_or(kube_header(r, "user-agent"), "");
     return is_health ||
            (t->is_resource && str_eq(t->group, "coordination.k8s.io") &&
             str_eq(t->plural, "leases")) ||
-           (http_exchange_is_local(r->exchange) &&
-            str_starts(str_or(kube_header(r, "user-agent"), ""), HOST_AGENT));
+           (http_exchange_is_local(r->exchange) && str_starts(agent, HOST_AGENT)) ||
+           (val_contains(r->user.groups, KUBE_MASTERS) && str_starts(agent, ACCESS_AGENT));
 }
 
 static struct kube_status *strict_failure(struct arena *a)

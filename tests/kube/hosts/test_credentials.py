@@ -1,6 +1,8 @@
 """`invite --user`, `credentials` and `revoke`, and hosts' tunnels, on servers without pods."""
 import base64
+import contextlib
 import json
+import os
 import pathlib
 import select
 import shutil
@@ -63,6 +65,28 @@ class AccessCase(Case):
 
 
 class People(AccessCase):
+
+    def test_a_blocked_audit_log_holds_up_no_invitation_or_revocation(self):
+        policy, log = (pathlib.Path(self.plane.dir, name) for name in ("policy", "audit"))
+        policy.write_text(json.dumps({
+            "apiVersion": "audit.k8s.io/v1", "kind": "Policy",
+            "rules": [{"level": "Metadata", "users": ["kubernetes-admin", "kim"]}]}))
+        os.mkfifo(log)
+        pipe = os.open(log, os.O_RDWR | os.O_NONBLOCK)
+        self.addCleanup(os.close, pipe)
+        a = self.a.up(f"--audit-policy-file={policy}", f"--audit-log-path={log}")
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                os.write(pipe, b"\n")
+        self.assertEqual(a.call("GET", f"{SECRETS}?timeout=1s")[0], 504)
+        kim, kim_id, _ = self.invite("--user=kim", "--role=edit", "--namespace=default")
+        with Client(6443, None, kim, a.address).open(
+                "GET", f"{SECRETS}?timeout=1s",
+                headers={"User-Agent": "pintle-kube-access/1"}) as answer:
+            self.assertEqual(answer.status, 504)
+        for each in kim_id, secret_of(a.invite())[:6]:
+            a.run("revoke", each)
+        self.assertEqual(list(self.listed()), ["admin"])
 
     def test_each_kubeconfig_has_its_own_role_and_its_own_end(self):
         a = self.a.up()
