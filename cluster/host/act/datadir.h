@@ -13,6 +13,7 @@
  *                               It also names the users of server and DNS server (server_user.h).
  *               logs/           for an audit log, while a server without root runs
  *               images/         the administrator's archives to import; `reset` keeps them
+ *               set-aside/      the administrator's certificates (set_aside.h); `reset` keeps them
  *               s3-credentials, s3-ca.crt  the administrator's, for the bucket (bucket_target.h)
  *               registries/     the last good registries.yaml (registries.h)
  *               runtime         which container runtime this host has chosen (runtime.h)

@@ -9,6 +9,7 @@
 #include "cluster/keys/act/authority.h"
 #include "cluster/keys/act/credentials.h"
 #include "cluster/keys/act/keys.h"
+#include "cluster/keys/act/set_aside.h"
 #include "cluster/keys/rotation.h"
 #include "cluster/members/act/join.h"
 #include "cluster/settings/act/settings.h"
@@ -58,7 +59,8 @@ static const char *save_data_keys(struct arena *a, const struct host *host, cons
 
 static const char *drop_certificate(struct arena *a, const struct host *host)
 {
-    const char *error = datadir_remove(a, host, DATADIR_IDENTITY);
+    const char *error = set_aside_of_node(a, host);
+    error = error != NULL ? error : datadir_remove(a, host, DATADIR_IDENTITY);
     return error != NULL ? error : datadir_remove(a, host, DATADIR_KEY ".crt");
 }
 
@@ -75,7 +77,7 @@ static bool is_temporary(struct arena *a, const char *name)
 
 static const char *drop_files(struct arena *a, const struct host *host)
 {
-    const char *error = NULL;
+    const char *error = set_aside_for_reset(a, host);
     STRINGS_EACH (name, file_list(a, datadir_path(a, host, ""), &error)) {
         if (error == NULL && (str_starts(*name, KEYS_REPLACED) || is_temporary(a, *name))) {
             error = datadir_remove(a, host, *name);

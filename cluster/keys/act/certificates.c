@@ -15,12 +15,12 @@
 #include "cluster/keys/act/authority.h"
 #include "cluster/keys/act/damage.h"
 #include "cluster/keys/act/keys.h"
+#include "cluster/keys/act/set_aside.h"
 #include "cluster/system/rsa_keys.h"
 
 #define ISSUED_FOR "pki/issued-for"
 #define KUBECONFIG "admin.kubeconfig"
 #define SCRATCH "pki/next" /* the stem of a pair that is not in place yet */
-#define ASIDE "pki/set-aside"
 #define EMBEDDED_KEY "client-key-data"
 #define CHECK_MS 500u
 #define RETRY_MAX_MS 60000u
@@ -80,32 +80,9 @@ static bool is_foreign(struct arena *a, const struct host *host, struct slice pe
     return true;
 }
 
-/* Copies the operator's files, which are about to be replaced, into a folder below ASIDE. Their
- * content names the folder, so a repeated attempt makes no further one. */
-static const char *set_aside(struct arena *a, const struct host *host, const char *const *names)
-{
-    const char *error = NULL;
-    const char *all = "";
-    STRINGS_EACH (name, names) {
-        all = str_printf(a, "%s%s", all, pki_digest(a, datadir_read(a, host, *name, &error)));
-    }
-    const char *folder = str_printf(a, ASIDE "/%.12s", pki_digest(a, slice_str(all)));
-    STRINGS_EACH (name, names) {
-        struct slice content = datadir_read(a, host, *name, &error);
-        if (error == NULL) {
-            error = datadir_write(a, host, path_join(a, folder, basename(*name)), content);
-        }
-    }
-    if (error == NULL) {
-        log_warn(host->log, "replacing credentials that this server has not issued",
-                 F_STR("file", names[0]), F_STR("kept-in", datadir_path(a, host, folder)));
-    }
-    return error;
-}
-
 static const char *set_pair_aside(struct arena *a, const struct host *host, const char *stem)
 {
-    return set_aside(a, host,
+    return set_aside(a, host, SET_ASIDE_OF_SERVER,
                      STRINGS(str_printf(a, "%s.crt", stem), str_printf(a, "%s.key", stem)));
 }
 
@@ -387,7 +364,7 @@ static bool spare_kubeconfig(struct arena *a, const struct server_certificates *
                  slice_eq(config.tls.ca_pem, slice_str(authority_certificates(a, host, error))) &&
                  pki_validity_of(pem, config.tls.key_pem).until_s > pki_now_s();
     if (!stays && *error == NULL) {
-        *error = set_aside(a, host, STRINGS(KUBECONFIG));
+        *error = set_aside(a, host, SET_ASIDE_OF_SERVER, STRINGS(KUBECONFIG));
     }
     return stays;
 }

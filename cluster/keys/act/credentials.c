@@ -6,6 +6,7 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/state_files.h"
 #include "cluster/keys/act/credentials.h"
+#include "cluster/keys/act/set_aside.h"
 
 /* Short enough that in hex, after HOST_KEY_GROUP, it fits the 64 characters of a certificate's
  * organization. */
@@ -53,6 +54,7 @@ const char *credentials_keep(struct arena *a, const struct host *host, const str
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         error = files[i].content.len == 0 ? "the server's answer lacks a certificate" : error;
     }
+    error = error != NULL ? error : set_aside_of_node(a, host);
     for (size_t i = 0; error == NULL && i < ARRAY_LEN(files); i++) {
         error = datadir_write(a, host, files[i].name, files[i].content);
     }

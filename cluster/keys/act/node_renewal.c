@@ -10,6 +10,7 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/keys/act/credentials.h"
 #include "cluster/keys/act/damage.h"
+#include "cluster/keys/act/set_aside.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "node/kubelet/host/facts.h"
@@ -161,7 +162,7 @@ static const char *make_stand_ins(struct arena *a, const struct node_client *cli
                                         .common_name = client->name,
                                         .usage = "clientAuth"};
     struct err_ctx ec = {{0}};
-    const char *error = NULL;
+    const char *error = set_aside_of_node(a, host);
     bool is_lost = life_on_disk(a, host, &error).until_s == 0 && error == NULL;
     if (is_lost && pki_issue_certificate(a, &own, &ec) != OK) {
         return str_copy(a, ec.text);

@@ -172,10 +172,10 @@ class OwnCertificates(Case):
         self.a.process.wait_said("API server is ready")
         self.a.process.stop()
 
-    def assert_in(self, folder, pair):
+    def assert_in(self, folder, pair, searched=None):
         for content in pair:
-            self.assertEqual([path.match(f"{folder}/*") for path in holders(self.a.dir, content)],
-                             [True])
+            found = holders(searched or self.a.dir, content)
+            self.assertEqual([path.match(f"{folder}/*") for path in found], [True])
 
     def test_a_valid_one_stays_and_an_expired_one_is_set_aside(self):
         self.serve()
@@ -197,6 +197,26 @@ class OwnCertificates(Case):
         self.serve()
         self.assert_in("pki/set-aside/*", pair)
         self.assertEqual(len(files_in(f"{self.a.dir}/pki/set-aside")), 2)
+
+    def test_a_reset_keeps_them_and_nothing_that_the_cluster_has_signed(self):
+        a = self.a.up()
+        a.process.stop()
+        expired = self.supply(f"{a.dir}/pki/apiserver", days=0)
+        a.up().process.stop()
+        valid = self.supply(f"{a.dir}/pki/front-proxy-client")
+        self.supply(f"{a.dir}/pki/admin", f"{a.dir}/authority/ca")
+        a.run("reset", "--force")
+        self.assert_in("a/set-aside/*", expired + valid)
+        self.assertEqual(len(files_in(f"{a.dir}/set-aside")), 4)
+        a.up()
+
+    def test_one_of_the_node_is_set_aside_before_it_is_replaced(self):
+        b = self.host("b", 2)
+        os.makedirs(f"{b.dir}/node")
+        pair = self.supply(f"{b.dir}/node/host")
+        b.up("--join", self.a.up().invite("--server"))
+        self.assert_in("b/set-aside/*", pair, f"{b.dir}/set-aside")
+        self.assertFalse(os.path.exists(f"{self.a.dir}/set-aside"))
 
     def test_other_credentials_in_the_kubeconfig_are_not_lost(self):
         a = self.a.up()
