@@ -179,16 +179,25 @@ static const char *issue_with_new_key(struct arena *a, const struct host *host,
 }
 
 /* Whether the CA is another one than when the last certificates were issued. The first certificate
- * in ISSUED_FOR is that of the main CA, which a renewal or a longer bundle does not replace. */
+ * in ISSUED_FOR is that of the main CA, which a renewal or a longer bundle does not replace. For the
+ * other CAs, ISSUED_FOR does not show which certificate of a bundle was the signer. So any change of
+ * the file counts, except the renewal of a CA that Pintle has made. */
 static bool issuer_is_new(struct arena *a, const struct host *host, const char *stem,
                           const char **error)
 {
     struct slice before = datadir_read(a, host, ISSUED_FOR, error);
     struct slice now = read_of(a, host, stem, "crt", error);
-    return str_eq(stem, administrator.issuer_stem)
-               ? !str_eq(str_or(pki_fingerprint(a, before), ""),
-                         str_or(pki_fingerprint(a, now), ""))
-               : strstr((const char *)before.data, (const char *)now.data) == NULL;
+    const char *key = str_or(pki_fingerprint(a, now), "");
+    const char *main_key = pki_fingerprint(a, before);
+    if (main_key == NULL || str_eq(stem, administrator.issuer_stem)) {
+        return main_key != NULL && !str_eq(main_key, key);
+    }
+    bool is_renewed = false;
+    STRINGS_EACH (former, pki_split(a, before)) {
+        is_renewed |= str_eq(str_or(pki_fingerprint(a, slice_str(*former)), ""), key) &&
+                      authority_own_name(a, now, basename(stem)) != NULL;
+    }
+    return !is_renewed && strstr((const char *)before.data, (const char *)now.data) == NULL;
 }
 
 /* Issues the certificate if it is needed. One that the operator has supplied stays until it expires,
@@ -203,6 +212,7 @@ static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
     bool is_own = pki_is_signed_by(old, read_of(a, host, wanted.issuer_stem, "crt", &error));
     struct pki_validity life = life_of(a, host, wanted.stem, &error);
     bool stays = !is_own && pki_is_whole(old) && life.until_s > pki_now_s() &&
+                 !set_aside_looks_own(a, old) &&
                  !issuer_is_new(a, host, wanted.issuer_stem, &error);
     if (error != NULL) {
         return error;

@@ -198,6 +198,31 @@ class OwnCertificates(Case):
         self.assert_in("pki/set-aside/*", pair)
         self.assertEqual(len(files_in(f"{self.a.dir}/pki/set-aside")), 2)
 
+    def test_it_stays_when_its_ca_is_renewed_or_the_note_of_the_last_issue_is_lost(self):
+        self.serve()
+        ca = f"{self.a.dir}/authority/front-proxy-ca"
+        pair = self.supply(f"{self.a.dir}/pki/front-proxy-client")
+        openssl("x509", "-in", f"{ca}.crt", "-key", f"{ca}.key", "-days", "3000", "-out",
+                f"{ca}.crt")
+        self.serve()
+        self.assert_in("pki", pair)
+        os.remove(f"{self.a.dir}/pki/issued-for")
+        self.serve()
+        self.assert_in("pki", pair)
+
+    def test_the_servers_own_does_not_stay_when_a_former_ca_leaves_the_bundle(self):
+        """So it is on a server that has missed the second step of a rotation."""
+        self.serve()
+        ca, new = f"{self.a.dir}/authority/front-proxy-ca", f"{self.plane.dir}/company"
+        self.supply(f"{self.plane.dir}/unused")
+        with open(f"{ca}.crt", "ab") as bundle:
+            bundle.write(pathlib.Path(f"{new}.crt").read_bytes())
+        self.serve()
+        for ending in "crt", "key":
+            shutil.copy(f"{new}.{ending}", f"{ca}.{ending}")
+        self.serve()
+        openssl("verify", "-CAfile", f"{ca}.crt", f"{self.a.dir}/pki/front-proxy-client.crt")
+
     def test_a_reset_keeps_them_and_nothing_that_the_cluster_has_signed(self):
         a = self.a.up()
         a.process.stop()
