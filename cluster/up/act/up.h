@@ -22,6 +22,10 @@ MUST_CHECK const char *up_observe(struct arena *a, const struct host *host,
  * complaint or NULL. It does not change the host. */
 MUST_CHECK const char *up_check_server(struct arena *a, const struct host *host,
                                        const struct val *flags, bool joins);
+/* In up_check.c. Returns NULL, or why no host could verify the API's certificate under these
+ * flags. */
+MUST_CHECK const char *up_check_certificate(struct arena *a, const struct host *host,
+                                            const struct val *flags, bool founds);
 
 struct up_work {
     const struct up_facts *facts;

@@ -7,9 +7,12 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
 #include "api/task/child.h"
+#include "api/tls/pki.h"
 #include "base/files.h"
 #include "base/string_list.h"
 #include "cluster/host/act/datadir.h"
+#include "cluster/keys/act/set_aside.h"
+#include "cluster/record/sni_flag.h"
 #include "cluster/system/runtime.h"
 #include "cluster/up/act/up.h"
 
@@ -89,6 +92,37 @@ const char *up_check_server(struct arena *a, const struct host *host, const stru
         files_remove(scratch);
     }
     return error;
+}
+
+/* It refuses only what is certain to fail. So it passes over files that cannot be read, further
+ * certificates that may serve the hosts, and one in pki/ that the server would replace. */
+const char *up_check_certificate(struct arena *a, const struct host *host, const struct val *flags,
+                                 bool founds)
+{
+    const char *given = val_str(flags, "tls-cert-file");
+    const char *path = is_set(given) ? given : datadir_path(a, host, "pki/apiserver.crt");
+    const char *unread = NULL;
+    struct slice pem = file_read(a, path, &unread);
+    struct slice trusted = datadir_read(a, host, "authority/ca.crt", &unread);
+    if (unread != NULL || (trusted.len == 0 ? !founds : !pki_is_whole(trusted)) ||
+        val_has(flags, SNI_FLAG) || pki_dates_of(pem).until_s <= pki_now_s() ||
+        (!is_set(given) && set_aside_looks_own(a, pem))) {
+        return NULL;
+    }
+    STRINGS_EACH (link, pki_split(a, pem)) {
+        STRINGS_EACH (authority, pki_split(a, trusted)) {
+            if (pki_is_signed_by(slice_str(*link), slice_str(*authority))) {
+                return NULL;
+            }
+        }
+    }
+    return str_printf(a,
+                      "hosts and pods could not verify the API, because the cluster's CA has not "
+                      "signed %s. %s give it to --" SNI_FLAG
+                      ", which presents it only under its own names",
+                      path,
+                      is_set(given) ? "Drop --tls-cert-file, and"
+                                    : "Move it and its key away, run `pintle-kube up`, and then");
 }
 
 struct findings *up_check_host(struct arena *a, const struct host *host,

@@ -189,6 +189,20 @@ class OwnCertificates(Case):
         self.assert_in("pki/set-aside/*", pair)
         openssl("verify", "-CAfile", f"{self.a.dir}/authority/ca.crt", f"{stem}.crt")
 
+    def test_up_refuses_one_for_the_api_that_no_host_could_verify(self):
+        a, own = self.a, f"{self.plane.dir}/own"
+        self.supply(own)
+        flags = f"--tls-cert-file={own}.crt", f"--tls-private-key-file={own}.key"
+        self.assertIn("--tls-sni-cert-key", a.run("up", *a.flags, *flags, status=1))
+        a.up().process.stop()
+        pair = self.supply(f"{a.dir}/pki/apiserver")
+        self.assertIn("--tls-sni-cert-key", a.run("up", "--tls-san=example.com", status=1))
+        self.assert_in("pki", pair)
+        for ending in "crt", "key":
+            os.rename(f"{a.dir}/pki/apiserver.{ending}", f"{own}.{ending}")
+        a.up().process.stop()
+        a.up(f"--tls-sni-cert-key={own}.crt,{own}.key:example.com")
+
     def test_a_new_ca_sets_aside_only_the_operators(self):
         self.serve()
         pair = self.supply(f"{self.a.dir}/pki/apiserver")

@@ -238,6 +238,11 @@ static const struct findings *check_plan(struct program *p, const struct up_fact
         options_check(
             up_check_server(a, &p->host, tree_of(p, plan->flags), plan->course == UP_JOIN));
     }
+    /* A boot is not refused, because clients that trust the certificate can still use the API. */
+    if (plan->checks_server || (plan->is_server && facts->by_service && !facts->is_healthy)) {
+        options_check(
+            up_check_certificate(a, &p->host, tree_of(p, plan->flags), plan->course == UP_FOUND));
+    }
     const struct findings *findings = NULL;
     options_check(up_smoke_test_survey(a, &p->host, facts, plan, &findings));
     if (plan->checks_node || facts->by_service) {
