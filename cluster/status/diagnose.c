@@ -105,10 +105,13 @@ static const char *const *copy_of(struct arena *a, const char *const *names)
     return names != NULL && names[0] != NULL ? str_split(a, str_join(a, names, "\n"), '\n') : NULL;
 }
 
-static void keep_names(struct arena *a, struct fix *fix)
+/* The data directories of other hosts are unknown here. */
+static void complete_fix(const struct diagnoser *d, struct fix *fix)
 {
-    fix->hosts = copy_of(a, fix->hosts);
-    fix->names = copy_of(a, fix->names);
+    fix->hosts = copy_of(d->arena, fix->hosts);
+    fix->names = copy_of(d->arena, fix->names);
+    bool is_here = fix->hosts != NULL && fix->hosts[1] == NULL && str_eq(fix->hosts[0], d->own);
+    fix->data_dir_flag = is_here ? d->facts->own.data_dir_flag : NULL;
 }
 
 void diagnosis_add(struct diagnoser *d, struct fault fault)
@@ -132,10 +135,10 @@ void diagnosis_add(struct diagnoser *d, struct fault fault)
             fault.steps[i] =
                 (struct fix){FIX_STATUS_GONE, fault.steps[i].hosts, .names = d->facts->gone};
         }
-        keep_names(d->arena, &fault.steps[i]);
+        complete_fix(d, &fault.steps[i]);
     }
-    keep_names(d->arena, &fault.if_gone);
-    keep_names(d->arena, &fault.instead);
+    complete_fix(d, &fault.if_gone);
+    complete_fix(d, &fault.instead);
     d->out.faults[d->out.n_faults++] = fault;
 }
 

@@ -34,7 +34,8 @@ struct disk_failure {
 
 struct own_facts {
     struct disk_failure disk;
-    const char *backups; /* the folder of the scheduled backups; may be NULL */
+    const char *backups;       /* the folder of the scheduled backups; may be NULL */
+    const char *data_dir_flag; /* see datadir_flag */
     const struct host_state *state;
     /* The path of its copy of the record, if that can be read but not parsed; else NULL. */
     const char *damaged_record;
@@ -181,6 +182,7 @@ struct fix {
     const char *const *hosts; /* NULL: a host of the operator's choice; for a join, a new one */
     const char *const *names;
     const char *text;
+    const char *data_dir_flag; /* as in own_facts, if only this host is to act; else NULL */
 };
 
 #define FIX_STEPS_MAX 3u

@@ -14,7 +14,8 @@ static const char *listed(struct arena *a, const char *const *names, const char 
 
 static const char *run(struct arena *a, const struct fix *fix, const char *command)
 {
-    return str_printf(a, "run `%s` on %s", command, listed(a, fix->hosts, "a server"));
+    const char *flag = str_starts(command, "pintle-kube ") ? str_or(fix->data_dir_flag, "") : "";
+    return str_printf(a, "run `%s%s` on %s", command, flag, listed(a, fix->hosts, "a server"));
 }
 
 static const char *join(struct arena *a, const struct fix *fix, const char *flag)
@@ -61,7 +62,8 @@ static const char *step_text(struct arena *a, const struct fix *fix)
     case FIX_RESTORE_FORCE:
         return run(a, fix, "pintle-kube restore --force");
     case FIX_RESTORE_FILE:
-        return str_printf(a, "run `pintle-kube restore FILE%s` on %s, with the newest backup", gone,
+        return str_printf(a, "run `pintle-kube restore FILE%s%s` on %s, with the newest backup",
+                          gone, str_or(fix->data_dir_flag, ""),
                           listed(a, fix->hosts, "a new host"));
     case FIX_RESTORE_AGAIN:
         return str_printf(a, "repeat the restore on %s, with the same file and flags", hosts);

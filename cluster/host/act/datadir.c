@@ -9,12 +9,20 @@
 #include "api/kube/object/json.h"
 #include "base/broker.h"
 #include "base/files.h"
+#include "base/shell_word.h"
 #include "recovery/migrate/layout.h"
 #include "wal/wal.h"
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name)
 {
     return path_join(a, host->config.data_dir, name);
+}
+
+const char *datadir_flag(struct arena *a, const struct host *host)
+{
+    const char *path = host->config.data_dir;
+    return str_eq(path, DATADIR_DEFAULT) ? ""
+                                         : str_printf(a, " --data-dir=%s", shell_word(a, path));
 }
 
 bool datadir_has(struct arena *a, const struct host *host, const char *name)

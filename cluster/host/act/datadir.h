@@ -64,6 +64,8 @@
 #define DATADIR_KEPT_URL "node/server" /* the name by which a worker has last reached its cluster */
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name);
+/* What a printed command needs to act on this directory: " --data-dir=DIR", or "" by default. */
+const char *datadir_flag(struct arena *a, const struct host *host);
 /* These are files_exist, file_find and file_read of base/files.h, which describes their errors. */
 bool datadir_has(struct arena *a, const struct host *host, const char *name);
 bool datadir_find(struct arena *a, const struct host *host, const char *name, const char **error);

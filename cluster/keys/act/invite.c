@@ -145,7 +145,7 @@ const char *invite_host(struct access_session *s, const char *role, int64_t life
     }
     const char *expiry = timestamp_text(a, fields.expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS);
     words_addf(a, s->notes, "Run this as root on each new %s, until %s.", role, expiry);
-    words_addf(a, s->notes, "To revoke it: pintle-kube revoke %s", id);
+    words_addf(a, s->notes, "To revoke it: pintle-kube revoke%s %s", datadir_flag(a, s->host), id);
     *token = join_token_text(a, &fields);
     return access_call(s, "POST", kube_path_of(a, KUBE_RESOURCE(secrets), "kube-system", ""),
                        token_secret(a, id, secret, role, expiry))
@@ -443,7 +443,8 @@ static void note_terms(struct access_session *s, const struct access_list *list,
     if (warning_of(c) != NULL) {
         words_addf(a, s->notes, "Warning: %s.", warning_of(c));
     }
-    words_addf(a, s->notes, "To revoke it: pintle-kube revoke %s", c->id);
+    words_addf(a, s->notes, "To revoke it: pintle-kube revoke%s %s", datadir_flag(a, s->host),
+               c->id);
 }
 
 /* The private key leaves this process only after the last step has succeeded. So if the command

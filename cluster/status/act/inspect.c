@@ -295,6 +295,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
     facts->own = (struct own_facts){
         .disk = disk,
         .backups = scheduled_folder(a, host, in.flags),
+        .data_dir_flag = datadir_flag(a, host),
         .state = state,
         .damaged_record = damaged_record(a, host, state),
         .runs = service_is_running(a, host, &since_us),

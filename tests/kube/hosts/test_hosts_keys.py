@@ -125,6 +125,14 @@ class Printed(Case):
                                check=True)
             self.assertEqual(mode_of(path), 0o600, flag)
 
+    def test_a_command_for_this_host_names_its_directory(self):
+        a = self.host("a", 1, "a folder").up()
+        said = subprocess.run(a.words("invite"), capture_output=True, text=True, check=True).stderr
+        command = re.search("To revoke it: pintle-kube (.*)", said)[1]
+        subprocess.run(f"{PINTLE_KUBE} {command}", shell=True, capture_output=True, check=True)
+        a.process.stop()
+        self.assertIn(f"`pintle-kube up --data-dir='{a.dir}'`", a.run("status", status=1))
+
     def test_the_printed_join_has_the_token_in_no_arguments(self):
         a, b = self.a.up(), self.host("b", 2)
         line = a.run("invite", "--server").strip()

@@ -19,8 +19,8 @@ static void print_tokens(const struct host *host)
     VAL_EACH (row, error == NULL ? rows : NULL) {
         if (val_str_is(row, "kind", "token") && val_str_is(row, "state", "valid")) {
             printf("A %s token is still valid, and lets it join with a new key: `pintle-kube "
-                   "revoke %s`\n",
-                   val_str(row, "role"), val_str(row, "id"));
+                   "revoke%s %s`\n",
+                   val_str(row, "role"), datadir_flag(host->arena, host), val_str(row, "id"));
         }
     }
     access_session_close(&session);

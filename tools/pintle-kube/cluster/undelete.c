@@ -32,8 +32,26 @@ static const char *time_of(struct arena *a, const struct deleted *item)
     return timestamp_text(a, (int64_t)item->time_ms * 1000, TIMESTAMP_SECONDS);
 }
 
-static void print_list(struct arena *a, const struct deletions *found, const char *namespace)
+/* Without these, a suggested command would read another cluster or other backups. */
+static void print_source_flags(const struct program *p)
 {
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_DATA_DIR, OPT_FROM, OPT_ETCD_PREFIX)) {
+        if (option_given(p->flags, *key)) {
+            printf(" --%s=%s", (*key)->name, shell_word(p->arena, flag_text(p->flags, *key)));
+        }
+    }
+    STRINGS_EACH (file, option_list(p->flags, OPT_IDENTITY)) {
+        printf(" --identity=%s", shell_word(p->arena, *file));
+    }
+    if (option_given(p->flags, OPT_STORE_PORT)) {
+        printf(" --store-port=%" PRId64, option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX));
+    }
+}
+
+static void print_list(const struct program *p, const struct deletions *found,
+                       const char *namespace)
+{
+    struct arena *a = p->arena;
     printf(ROW, "DELETED", "UID", "OTHERS", "OBJECT", "");
     DICT_EACH_VALUE (const struct deleted, item, &found->all) {
         bool is_first = item->tie == TIE_NONE || item->tie == TIE_UNKNOWN;
@@ -50,7 +68,9 @@ static void print_list(struct arena *a, const struct deletions *found, const cha
                ", so what existed only then is missing.",
                found->gap_after + 1, found->gap_last);
     }
-    printf("\n`pintle-kube undelete OBJECT` prints a plan. --since looks further back.\n");
+    printf("\n`pintle-kube undelete OBJECT");
+    print_source_flags(p);
+    printf("` prints a plan. --since looks further back.\n");
 }
 
 static void print_heading(struct arena *a, const struct deletions *deletion)
@@ -84,22 +104,6 @@ static const char *described(struct arena *a, const struct undelete_step *step)
 static const char *line_of(struct arena *a, const struct undelete_step *step)
 {
     return str_printf(a, "  %-8s  %s", verdict_words[step->verdict], described(a, step));
-}
-
-/* Without these, a suggested command would read another cluster or other backups. */
-static void print_source_flags(const struct program *p)
-{
-    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_DATA_DIR, OPT_FROM, OPT_ETCD_PREFIX)) {
-        if (option_given(p->flags, *key)) {
-            printf(" --%s=%s", (*key)->name, shell_word(p->arena, flag_text(p->flags, *key)));
-        }
-    }
-    STRINGS_EACH (file, option_list(p->flags, OPT_IDENTITY)) {
-        printf(" --identity=%s", shell_word(p->arena, *file));
-    }
-    if (option_given(p->flags, OPT_STORE_PORT)) {
-        printf(" --store-port=%" PRId64, option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX));
-    }
 }
 
 static void print_others(const struct program *p, const struct undelete_plan *plan,
@@ -236,7 +240,7 @@ static void run_undelete(struct program *p)
     } else {
         struct deletions found;
         check(a, undelete_list(&server.search, &found));
-        print_list(a, &found, namespace);
+        print_list(p, &found, namespace);
     }
     undelete_server_close(&server);
 }

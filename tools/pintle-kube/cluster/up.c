@@ -345,8 +345,11 @@ static void print_success(struct program *p, const struct up_work *work)
     } else {
         printf("Next:\n");
     }
-    printf("%s", is_server ? "  pintle-kube invite [--server]    adds a host\n" : "");
-    printf("  pintle-kube status               shows the cluster\n");
+    const char *directory = datadir_flag(p->arena, &p->host);
+    if (is_server) {
+        printf("  pintle-kube invite%s [--server]    adds a host\n", directory);
+    }
+    printf("  pintle-kube status%s               shows the cluster\n", directory);
 }
 
 static struct join_call join_call_of(struct program *p, const char *name,

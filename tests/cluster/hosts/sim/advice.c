@@ -34,7 +34,7 @@ static const char *const *kept_list(const char *const *list)
 static void keep_fix(struct fix *fix)
 {
     *fix = (struct fix){fix->kind, kept_list(fix->hosts), kept_list(fix->names),
-                        str_copy(sim.arena, str_or(fix->text, ""))};
+                        .text = str_copy(sim.arena, str_or(fix->text, ""))};
 }
 
 /* It only watches, so that the operator need not parse sentences. */
