@@ -210,8 +210,15 @@ static struct cluster_record *next_record(struct arena *a, const struct host_sta
             replaced[n++] = &report->record;
         }
     }
+    const struct bucket_setting saved = bucket_setting_of(record);
+    bucket_setting_keep_later(record, request->later);
     for (size_t i = 0; i < n; i++) {
         bucket_setting_keep_later(record, replaced[i]);
+    }
+    if (!state->has_flags && !bucket_setting_same(saved, bucket_setting_of(record))) {
+        /* This host gets the backup's flags, which must not bring the former setting back. */
+        record->bucket.set_on = "";
+        record->bucket.is_binding = true;
     }
     /* If the server has not started since `restore --copy`, its store still has the original's
      * record. `copy_of` is kept, so that the next start completes the copy. */

@@ -31,6 +31,8 @@ struct restore_request {
     const char *authority; /* the fingerprint of its CA */
     bool has_flags;
     struct restore_content content;
+    /* Of the other backups that were found, the record with the latest bucket; may be NULL. */
+    const struct cluster_record *later;
 
     bool force, copy;
     bool backup_access;      /* give back what was revoked since the backup */

@@ -41,7 +41,7 @@ static void warn(const struct search *s, const char *error)
 }
 
 /* Returns the record in the file's attachment if it is a backup of the restored cluster, and notes
- * its keys if they are the latest so far. */
+ * its keys and its bucket if they are the latest so far. */
 static const struct cluster_record *read_attachment(const struct search *s, const char *path)
 {
     struct arena *a = s->arena;
@@ -56,6 +56,9 @@ static const struct cluster_record *read_attachment(const struct search *s, cons
     }
     if (rotation_keys_are_later(a, val_at(attachment, "keys"), s->job->later_keys)) {
         s->job->later_keys = val_at(attachment, "keys");
+    }
+    if (bucket_setting_of(record).serial > bucket_setting_of(s->job->request.later).serial) {
+        s->job->request.later = record;
     }
     return record;
 }

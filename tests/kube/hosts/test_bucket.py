@@ -171,6 +171,19 @@ class Bucket(Case):
         a.up("--unset=backup-recipients", "--backup-unencrypted")
         self.await_report(a, a.ok("POST", MAPS, {"metadata": {"name": "plain"}}))
 
+    def test_an_earlier_backup_on_a_new_host_does_not_bring_plain_uploads_back(self):
+        a, folder = self.a, f"{self.plane.dir}/saved"
+        os.mkdir(folder)
+        a.up(f"--backup-url={self.url}", "--backup-unencrypted").run("backup", f"{folder}/earlier")
+        a.process.stop()
+        a.up(f"--backup-recipients={self.recipient}").run("backup", f"{folder}/later")
+        a.process.stop()
+        shutil.rmtree(a.dir)
+        a.start("restore", f"{folder}/earlier").ready()
+        report = a.ok("GET", "/pintle/v1/status")
+        self.assertEqual(report["record"]["bucket"].get("recipients"), self.recipient)
+        self.assertTrue(report["bucket"]["hasRecipients"])
+
     def test_a_new_host_gets_the_cluster_from_the_bucket_alone(self):
         proxy = self.enterContext(FaultyProxy(self.s3))
         a = self.a.up(f"--backup-url={proxy.url(self.prefix)}",
