@@ -46,7 +46,7 @@ static void serve_one(const struct fake *f, int fd, bool *message)
         assert_non_null(strstr(head, "X-Raft-To: a1\r\n"));
         assert_non_null(strstr(head, "X-Etcd-Cluster-ID: c1\r\n"));
         assert_non_null(strstr(head, "X-PeerURLs: http://127.0.0.1:"));
-        assert_non_null(strstr(head, "X-Pintle-Extras: 4\r\n"));
+        assert_non_null(strstr(head, "X-Pintle-Extras: 5\r\n"));
     }
     (void)send(fd, *message ? f->answer : (const uint8_t *)refusal, *message ? f->len : sizeof(refusal) - 1, MSG_NOSIGNAL);
 }

@@ -115,7 +115,7 @@ static void test_ask(void **state)
     assert_string_equal(header(&ask, "X-Etcd-Cluster-ID"), "7e27652122e8b2ae");
     assert_string_equal(header(&ask, "X-Raft-To"), "91bc3c398fb3c146");
     assert_string_equal(header(&ask, "X-PeerURLs"), "http://a:1,http://b:2");
-    assert_string_equal(header(&ask, "X-Pintle-Extras"), "4");
+    assert_string_equal(header(&ask, "X-Pintle-Extras"), "5");
     peer_ask_stream(&self, PEER_STREAM_MESSAGE, OTHER, &ask);
     assert_string_equal(ask.path, "/raft/stream/message/8211f1d0f64f3269");
     peer_ask_post(&self, false, &ask);
