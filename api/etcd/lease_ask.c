@@ -219,6 +219,7 @@ static void write_question(struct leader_ask *ask, struct peer_question *q)
         (void)snprintf(q->path, sizeof(q->path), "/leases");
     }
     q->content_type = "application/protobuf";
+    q->is_brief = !a->keys;
     q->body = (struct bytes){.data = a->body, .len = lease_body_write(a->body, a->id, a->lookup, a->keys), .cap = sizeof(a->body)};
 }
 

@@ -24,10 +24,9 @@
 #include "base/mem.h"
 #include "engine/lease.h"
 
-/* The size of a window: how many tasks of one queue may be new at a time, if this member serves
- * them itself. */
+/* The size of a window: how many tasks of one queue may be new at a time. */
 #define WINDOW 256u
-/* The same for renewals on a follower, where each takes a connection to the leader. */
+/* The same for renewals that each take a connection to the leader, because that is etcd or 0.7. */
 #define WINDOW_FORWARDED 16u
 #define WINDOW_MS 50u
 /* An answer is held back for the answers to earlier requests for between one and two such periods.
@@ -88,8 +87,11 @@ static void go_on(struct keepalive *k);
 
 static size_t window_of(const struct keepalive *k, enum queue_kind kind)
 {
-    bool is_local = kind == QUEUE_CHECK || member_status(server_of(k->call)->member).is_leader;
-    return is_local ? WINDOW : WINDOW_FORWARDED;
+    const struct etcd_server *s = server_of(k->call);
+    const struct member_status status = member_status(s->member);
+    bool is_cheap = kind == QUEUE_CHECK || status.is_leader ||
+                    (s->peers != NULL && peer_takes_questions(s->peers, status.leader));
+    return is_cheap ? WINDOW : WINDOW_FORWARDED;
 }
 
 static bool has_room(const struct keepalive *k, enum queue_kind kind)

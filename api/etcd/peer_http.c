@@ -165,24 +165,43 @@ static void serve_promote(struct etcd_server *s, struct http_exchange *x, const 
 
 struct peer_lease {
     struct lease_ask lease;
-    struct http_exchange *exchange;
+    struct http_exchange *exchange; /* NULL: the question came on a stream, */
+    uint64_t member, question_id;   /* from this member and with this id */
 };
 
 static void on_lease_done(struct leader_ask *a)
 {
     struct peer_lease *p = CONTAINER_OF(CONTAINER_OF(a, struct lease_ask, ask), struct peer_lease, lease);
+    uint16_t status = a->err == OK ? 200 : a->err == ERR_LEASE_NOT_FOUND ? 404 : p->lease.lookup ? 500 : 400;
+    struct bytes b = {0};
     if (a->err == OK) {
-        struct bytes b = {0};
         lease_answer_write(&b, &p->lease);
-        http_respond(p->exchange, 200, PROTOBUF, NULL, bytes_slice(&b));
-        bytes_deinit(&b);
-    } else if (a->err == ERR_LEASE_NOT_FOUND) {
-        send_error(p->exchange, 404, NULL, "lease not found");
-    } else {
-        send_error(p->exchange, p->lease.lookup ? 500 : 400, NULL, "not a primary lessor");
     }
+    if (p->exchange == NULL) {
+        peer_answer_member(a->loop->server->peers, p->member, &(struct peer_exchange){.id = p->question_id, .status = status, .body = bytes_slice(&b)});
+    } else if (a->err == OK) {
+        http_respond(p->exchange, status, PROTOBUF, NULL, bytes_slice(&b));
+    } else {
+        send_error(p->exchange, status, NULL, status == 404 ? "lease not found" : "not a primary lessor");
+    }
+    bytes_deinit(&b);
     bytes_deinit(&p->lease.key_fields);
     free(p);
+}
+
+/* NULL: the body is malformed. */
+static struct peer_lease *read_lease_question(const struct http_request *r)
+{
+    struct peer_lease *p = xcalloc(1, sizeof(*p));
+    p->lease.lookup = strcmp(r->path, "/leases/internal") == 0;
+    if (lease_body_read(r->body, p->lease.lookup, &p->lease.id, &p->lease.keys) != OK) {
+        free(p);
+        return NULL;
+    }
+    p->lease.read_index = peer_query_number(r, LEASE_READ_INDEX_QUERY);
+    p->lease.ask.done = on_lease_done;
+    p->lease.ask.only_here = true;
+    return p;
 }
 
 static void serve_lease(struct etcd_server *s, struct http_exchange *x, const struct http_request *r)
@@ -191,21 +210,40 @@ static void serve_lease(struct etcd_server *s, struct http_exchange *x, const st
         send_error(x, 413, NULL, "request body too large");
         return;
     }
-    bool lookup = strcmp(r->path, "/leases/internal") == 0;
-    int64_t id = 0;
-    bool keys = false;
-    if (lease_body_read(r->body, lookup, &id, &keys) != OK) {
+    struct peer_lease *p = read_lease_question(r);
+    if (p == NULL) {
         send_error(x, 400, NULL, "error unmarshalling request");
         return;
     }
-    struct peer_lease *p = xcalloc(1, sizeof(*p));
     p->exchange = x;
-    p->lease.id = id;
-    p->lease.lookup = lookup;
-    p->lease.keys = keys;
-    p->lease.read_index = peer_query_number(r, LEASE_READ_INDEX_QUERY);
-    p->lease.ask.done = on_lease_done;
-    p->lease.ask.only_here = true;
+    lease_ask_start(&p->lease, &s->peer_loop, NULL);
+}
+
+static void attach_peer_loop(struct etcd_server *s, struct loop *loop)
+{
+    if (s->peer_loop.loop == NULL) {
+        s->peer_loop.loop = loop;
+        store_port_attach(&s->peer_loop.port, loop, s->member);
+        loop_hook_add_stop(loop, &s->peer_loop.stop_hook);
+    }
+}
+
+void etcd_server_peer_question(struct etcd_server *s, struct loop *loop, uint64_t member, const struct peer_exchange *question)
+{
+    attach_peer_loop(s, loop);
+    struct peer_exchange copy = *question;
+    char *query = copy.target;
+    const char *path = strsep(&query, "?");
+    bool is_known = strcmp(path, "/leases") == 0 || strcmp(path, "/leases/internal") == 0;
+    const struct http_request r = {.path = path, .query = query != NULL ? query : "", .body = question->body};
+    struct peer_lease *p = is_known ? read_lease_question(&r) : NULL;
+    if (p == NULL || p->lease.keys) { /* a list of keys could hold up the heartbeats on the stream */
+        peer_answer_member(s->peers, member, &(struct peer_exchange){.id = question->id, .status = 400});
+        free(p);
+        return;
+    }
+    p->member = member;
+    p->question_id = question->id;
     lease_ask_start(&p->lease, &s->peer_loop, NULL);
 }
 
@@ -386,11 +424,7 @@ static const struct {
 void peer_http_handle(void *arg, struct http_exchange *x, const struct http_request *r)
 {
     struct etcd_server *s = arg;
-    if (s->peer_loop.loop == NULL) {
-        s->peer_loop.loop = http_exchange_loop(x);
-        store_port_attach(&s->peer_loop.port, s->peer_loop.loop, s->member);
-        loop_hook_add_stop(s->peer_loop.loop, &s->peer_loop.stop_hook);
-    }
+    attach_peer_loop(s, http_exchange_loop(x));
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
         if (paths[i].prefix ? strncmp(r->path, paths[i].path, strlen(paths[i].path)) != 0 : strcmp(r->path, paths[i].path) != 0) {
             continue;

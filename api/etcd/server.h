@@ -85,5 +85,7 @@ struct http_handler etcd_server_http(struct etcd_server *s);
 struct http_handler etcd_server_metrics_http(struct etcd_server *s); /* for --listen-metrics-urls */
 /* What members ask each other beside raft's own traffic (peer_transport_config.other): runs on the peer loop. */
 struct http_handler etcd_server_peer_http(struct etcd_server *s);
+/* The same for peer_transport_config.on_question; `loop` is the peer loop. */
+void etcd_server_peer_question(struct etcd_server *s, struct loop *loop, uint64_t member, const struct peer_exchange *question);
 
 #endif

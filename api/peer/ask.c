@@ -15,7 +15,6 @@ struct ask {
     struct net_call call;
     struct peer_question *q; /* lent until `answered` */
     uint32_t url;            /* the one that is tried */
-    uint64_t deadline_ms;
     bool timed_out; /* at some address */
     bool too_long;
 };
@@ -43,7 +42,7 @@ static void on_answer(struct loop *l, struct loop_item *item)
     q->answered(q);
 }
 
-static void answer(struct peer_question *q, enum err e)
+void ask_answer(struct peer_question *q, enum err e)
 {
     q->err = e;
     q->item.run = on_answer;
@@ -60,7 +59,7 @@ static void ask_end(struct ask *a, enum err e)
     a->t->n_asks--;
     net_cancel(&a->call);
     free(a);
-    answer(q, e);
+    ask_answer(q, e);
 }
 
 /* --- one question ------------------------------------------------------------------------------------------------ */
@@ -100,9 +99,9 @@ static void try_next(struct ask *a)
     struct peer_question *q = a->q;
     const struct peer *p = peer_find(a->t, q->member);
     uint64_t now_ms = transport_now_ms(a->t);
-    if (p == NULL || p->stranger || a->url >= p->n_urls || now_ms >= a->deadline_ms) {
+    if (p == NULL || p->stranger || a->url >= p->n_urls || now_ms >= q->deadline_ms) {
         bool unknown = a->url == 0 && (p == NULL || p->stranger);
-        bool late = a->timed_out || now_ms >= a->deadline_ms;
+        bool late = a->timed_out || now_ms >= q->deadline_ms;
         ask_end(a, unknown ? ERR_MEMBER_NOT_FOUND : late ? ERR_TIMEOUT : ERR_IO);
         return;
     }
@@ -119,7 +118,7 @@ static void try_next(struct ask *a)
         headers[r.n_headers++] = (struct peer_header){"Authorization", q->authorization};
     }
     /* An address that does not answer leaves time for the others. */
-    r.timeout_ms = (uint32_t)((a->deadline_ms - now_ms) / (p->n_urls - a->url));
+    r.timeout_ms = (uint32_t)((q->deadline_ms - now_ms) / (p->n_urls - a->url));
     r.timeout_ms = r.timeout_ms == 0 ? 1 : r.timeout_ms;
     bytes_reset(&q->answer);
     net_start(a->t->net, &a->call, &ops, &r);
@@ -130,24 +129,24 @@ static bool is_outdated(struct peer_transport *t, const struct peer_question *q)
     return q->to_leader && q->member != atomic_load(&t->leader);
 }
 
-static void begin(struct peer_transport *t, struct peer_question *q)
+void ask_by_request(struct peer_transport *t, struct peer_question *q)
 {
     if (!t->started || t->stopping) {
-        answer(q, ERR_STOPPED);
+        ask_answer(q, ERR_STOPPED);
         return;
     }
     if (is_outdated(t, q)) {
-        answer(q, ERR_LEADER_CHANGED);
+        ask_answer(q, ERR_LEADER_CHANGED);
         return;
     }
-    if (t->n_asks >= ASKS_MAX) {
-        answer(q, ERR_LIMIT);
+    /* A stream holds thousands of questions. If it fails, as many handshakes at once would hold up both members' heartbeats. */
+    if (t->n_asks >= (q->is_brief && peer_takes_questions(t, q->member) ? BRIEF_ASKS_MAX : ASKS_MAX)) {
+        ask_answer(q, ERR_LIMIT);
         return;
     }
     struct ask *a = xcalloc(1, sizeof(*a));
     a->t = t;
     a->q = q;
-    a->deadline_ms = transport_now_ms(t) + q->timeout_ms;
     a->next = t->asks;
     a->prev = &t->asks;
     if (a->next != NULL) {
@@ -156,6 +155,14 @@ static void begin(struct peer_transport *t, struct peer_question *q)
     t->asks = a;
     t->n_asks++;
     try_next(a);
+}
+
+static void begin(struct peer_transport *t, struct peer_question *q)
+{
+    q->deadline_ms = transport_now_ms(t) + q->timeout_ms;
+    if (!q->is_brief || is_outdated(t, q) || !stream_ask(t, q)) {
+        ask_by_request(t, q);
+    }
 }
 
 static void post_run(struct loop *l, struct loop_item *item)
@@ -169,7 +176,7 @@ static void post_run(struct loop *l, struct loop_item *item)
 void ask_post(struct peer_transport *t, struct peer_question *q)
 {
     if (atomic_load_explicit(&t->closed, memory_order_acquire)) {
-        answer(q, ERR_STOPPED);
+        ask_answer(q, ERR_STOPPED);
         return;
     }
     struct ask_post *p = xcalloc(1, sizeof(*p));
@@ -195,6 +202,11 @@ static void leader_run(struct loop *l, struct loop_item *item)
         next = a->next;
         if (is_outdated(t, a->q)) {
             ask_end(a, ERR_LEADER_CHANGED);
+        }
+    }
+    for (struct peer *p = t->peers; p != NULL; p = p->next) {
+        if (p->id != atomic_load(&t->leader)) {
+            stream_ask_again(p);
         }
     }
 }

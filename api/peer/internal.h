@@ -10,6 +10,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <uv.h>
 
 #include "api/http/server.h"
 #include "api/peer/limits.h"
@@ -54,6 +55,10 @@ struct peer {
     char *found_url;    /* owned; where it is, if not at a listed URL; else NULL */
     struct loop_timer timer;
     struct peer_conn *conns; /* owned */
+    struct stream_out *message_stream; /* one of those, while it is attached */
+    TAILQ_HEAD(, peer_question) asked; /* on that stream and unanswered, by ascending id */
+    size_t n_asked;
+    struct loop_timer asked_timer;     /* is set while any is, and not later than the first one's late_ms */
     struct probe *probe;     /* owned; NULL for strangers */
     struct peer_metrics metrics; /* all NULL without a registry */
 };
@@ -63,6 +68,7 @@ struct peer_activity {
     uint64_t since_ms; /* 0: not active */
     enum peer_proposals proposals;
     bool older; /* as member_transport.is_older */
+    bool takes_questions; /* as peer_takes_questions */
 };
 
 struct peer_transport {
@@ -79,6 +85,7 @@ struct peer_transport {
     pthread_mutex_t lock; /* guards the table of activity */
     struct peer_activity activity[PEER_ACTIVE_MAX];
     size_t n_activity;
+    int alarm_fd;
     _Atomic bool closed;        /* nothing is taken any more */
     _Atomic uint32_t n_handed;  /* messages on their way to the loop */
     _Atomic bool members_due;   /* members_item is on its way */
@@ -106,6 +113,8 @@ struct peer_transport {
     uint64_t installed_transfer; /* the id of the last packed one that was taken */
     struct ask *asks;
     unsigned n_asks;
+    uint64_t last_question_id; /* it begins at the time of day, so that no late answer from before a restart fits */
+    uv_poll_t alarm;
     struct version_round *round; /* NULL: none is under way */
     unsigned n_busy;             /* work on other threads that comes back here */
 };
@@ -168,6 +177,7 @@ void question_refused(struct bytes *refusal, struct slice piece); /* keep PEER_R
 void stream_in_dial(struct peer *p, const struct link_action *a);
 void stream_out_attach(struct peer *p, struct http_exchange *x, const struct peer_verdict *v, const char *headers);
 void stream_out_write(struct peer_conn *c); /* of an attached stream */
+bool stream_out_extra(struct peer *p, uint32_t kind, struct slice body); /* false: the message stream is absent or full */
 void stream_out_beat(struct peer_conn *c);
 void stream_out_turn(struct peer_transport *t); /* the turn ends: write what gathered */
 void post_start(struct peer *p, const struct link_action *a);
@@ -185,9 +195,23 @@ void spool_stop(struct peer_transport *t);
 
 /* --- ask.c */
 void ask_post(struct peer_transport *t, struct peer_question *q); /* any thread */
+void ask_by_request(struct peer_transport *t, struct peer_question *q);
+void ask_answer(struct peer_question *q, enum err e);
 void ask_versions(struct peer_transport *t);
 void ask_stop(struct peer_transport *t);
 void ask_leader_changed(void *transport, uint64_t leader); /* any thread */
+
+/* --- stream_ask.c */
+bool stream_ask(struct peer_transport *t, struct peer_question *q); /* false: it has to go as a request */
+void stream_ask_again(struct peer *p); /* as requests, because their answers may never come or count */
+MUST_CHECK enum err stream_ask_receive(struct peer *p, uint32_t kind, struct slice frame); /* may run inside libcurl */
+
+/* --- alarm.c */
+void peer_alarm_init(struct peer_transport *t);
+void peer_alarm_start(struct peer_transport *t);
+void peer_alarm_set(void *transport, uint32_t after_ns); /* any thread, until peer_alarm_deinit */
+void peer_alarm_stop(struct peer_transport *t);
+void peer_alarm_deinit(struct peer_transport *t);
 
 /* --- check.c */
 void check_link(void *transport, uint64_t id); /* any thread */

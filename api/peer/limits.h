@@ -34,6 +34,8 @@
 #define SPOOL_SLOWEST_BYTES 262144u  /* ... at least this much in that time; less: given up, for the place is needed */
 
 #define ASKS_MAX 1024u            /* questions under way; more fail with ERR_LIMIT */
+#define BRIEF_ASKS_MAX 64u        /* the same, for one that could have gone on a stream */
+#define STREAM_ASKS_MAX 16384u    /* questions under way on the stream to one member; more go as requests */
 #define ASK_VERSION_MS 1500u      /* for the version of one member; over: it could not be asked */
 #define PROBE_MS 4000u            /* between two probes of one member; etcd's */
 #define STOP_GRACE_MS 300u        /* for answers that are on their way when the transport stops */

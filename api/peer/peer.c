@@ -168,6 +168,9 @@ static void act(struct peer *p, const struct link_actions *out, const struct lin
         break;
     case LINK_STREAM_DOWN:
         log_stream(p, a, false);
+        if (a->path == LINK_PATH_MESSAGE) {
+            stream_ask_again(p);
+        }
         break;
     case LINK_REFUSED:
         log_refusal(p, a);
@@ -238,6 +241,7 @@ struct peer *peer_create(struct peer_transport *t, uint64_t id, const char *cons
     p->id = id;
     p->stranger = stranger;
     p->timer.fire = on_timer;
+    TAILQ_INIT(&p->asked);
     peer_id_format(id, p->id_text);
     p->urls = copy_urls(urls, &p->n_urls);
     const struct link_config cfg = {
@@ -285,6 +289,7 @@ void peer_destroy(struct peer *p)
             gauge_set(p->metrics.known, 0);
         }
     }
+    stream_ask_again(p);
     struct link_event ev = {.kind = LINK_EV_STOP};
     peer_step(p, &ev);
     while (p->conns != NULL) {

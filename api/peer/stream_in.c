@@ -78,6 +78,9 @@ static bool decode(struct stream_in *s, struct slice in)
     while (frame != PEER_FRAME_NONE) {
         struct raft_message *m = NULL;
         enum err e = peer_decode(&s->decoder, &in, &frame, &m, &ec);
+        if (e == OK && frame == PEER_FRAME_EXTRA) {
+            e = stream_ask_receive(s->q.conn.peer, s->decoder.extra_kind, s->decoder.extra);
+        }
         if (e != OK) {
             (void)snprintf(s->reason, sizeof(s->reason), "%s", ec.text[0] != '\0' ? ec.text : err_text(e));
             metrics_count(s->q.conn.peer->metrics.received_failures, 1);
@@ -85,7 +88,7 @@ static bool decode(struct stream_in *s, struct slice in)
         }
         if (frame == PEER_FRAME_MESSAGE) {
             take_message(s, m);
-        } /* a heartbeat says nothing but that bytes came; no kind of extra message is known yet */
+        } /* a heartbeat says nothing but that bytes came */
     }
     return true;
 }

@@ -14,6 +14,7 @@ struct stream_out {
     struct http_exchange *exchange;
     enum peer_stream stream;
     struct peer_encoder encoder;
+    struct bytes extras; /* frames of this turn */
     struct stream_out *next_dirty;
     bool dirty;
     bool full; /* the link has more, the connection takes none */
@@ -43,7 +44,11 @@ static void stream_free(struct stream_out *s)
         }
         *at = s->next_dirty;
     }
+    if (s->conn.peer->message_stream == s) {
+        s->conn.peer->message_stream = NULL;
+    }
     peer_conn_remove(&s->conn);
+    bytes_deinit(&s->extras);
     free(s);
 }
 
@@ -96,6 +101,9 @@ void stream_out_attach(struct peer *p, struct http_exchange *x, const struct pee
     http_exchange_on_gone(x, on_gone, s);
     http_stream_on_written(x, on_written, s);
     peer_conn_add(p, &s->conn);
+    if (v->stream == PEER_STREAM_MESSAGE) {
+        p->message_stream = v->extras > 0 ? s : NULL;
+    }
     transport_set_extras(p->t, p->id, v->extras);
     struct link_event ev = {.kind = LINK_EV_ATTACHED, .stream = v->stream, .conn = s->conn.id};
     peer_step(p, &ev);
@@ -104,6 +112,17 @@ void stream_out_attach(struct peer *p, struct http_exchange *x, const struct pee
 void stream_out_write(struct peer_conn *c)
 {
     mark_dirty(of_conn(c));
+}
+
+bool stream_out_extra(struct peer *p, uint32_t kind, struct slice body)
+{
+    struct stream_out *s = p->message_stream;
+    if (s == NULL || http_stream_queued(s->exchange) + s->extras.len >= PEER_QUEUED_BYTES) {
+        return false;
+    }
+    peer_encode_extra(&s->encoder, kind, body, &s->extras);
+    mark_dirty(s);
+    return true;
 }
 
 void stream_out_beat(struct peer_conn *c)
@@ -133,6 +152,8 @@ static void write_stream(struct peer_transport *t, struct stream_out *s)
         raft_message_destroy(&m);
         s->full = queued + scratch->len >= PEER_QUEUED_BYTES;
     }
+    bytes_add(scratch, s->extras.data, s->extras.len);
+    bytes_deinit(&s->extras);
     if (scratch->len > 0) {
         metrics_count(p->metrics.sent_bytes, scratch->len);
         http_stream_send(s->exchange, bytes_slice(scratch));

@@ -107,6 +107,7 @@ void transport_set_extras(struct peer_transport *t, uint64_t id, unsigned level)
     struct peer_activity *a = activity_of(t, id, true);
     if (a != NULL) {
         a->proposals = level >= PEER_EXTRAS_PROPOSALS ? PEER_PROPOSALS_RESENT : level == 0 ? PEER_PROPOSALS_BOUND : PEER_PROPOSALS_PLAIN;
+        a->takes_questions = level >= PEER_EXTRAS_QUESTIONS;
         a->older = level < PEER_EXTRAS_LARGE_STORES;
     }
     (void)pthread_mutex_unlock(&t->lock);
@@ -144,6 +145,11 @@ static enum peer_proposals table_proposals(void *arg, uint64_t id)
 static bool table_is_older(void *arg, uint64_t id)
 {
     return read_activity(arg, id).older;
+}
+
+bool peer_takes_questions(struct peer_transport *t, uint64_t member)
+{
+    return read_activity(t, member).takes_questions;
 }
 
 /* --- messages that go out --------------------------------------------------------------------------------------- */
@@ -383,6 +389,7 @@ static void close_links(struct peer_transport *t)
         peer_destroy(p);
     }
     spool_stop(t);
+    peer_alarm_stop(t);
     net_destroy(&t->net);
 }
 
@@ -409,6 +416,7 @@ static void start_run(struct loop *l, struct loop_item *item)
         return;
     }
     t->started = true;
+    peer_alarm_start(t);
     t->net = net_create(l, t->cfg.tls, transport_dial_ms(t));
     t->turn_hook = (struct loop_hook){.run = on_turn, .arg = t};
     loop_hook_add(l, &t->turn_hook);
@@ -497,7 +505,10 @@ struct peer_transport *peer_transport_create(const struct peer_transport_config 
         .check_link = check_link,
         .leader_changed = ask_leader_changed,
         .is_older = table_is_older,
+        .set_alarm = peer_alarm_set,
     };
+    t->last_question_id = clock_wall_ns(cfg->clock);
+    peer_alarm_init(t);
     t->start_item.run = start_run;
     t->members_item.run = members_run;
     t->versions_item.run = versions_run;
@@ -518,6 +529,7 @@ void peer_transport_destroy(struct peer_transport **tp)
     ASSERT(t->peers == NULL && t->net == NULL);
     http_server_destroy(&t->server);
     curl_global_cleanup();
+    peer_alarm_deinit(t);
     (void)pthread_mutex_destroy(&t->lock);
     bytes_deinit(&t->scratch);
     free(t->urls_text);

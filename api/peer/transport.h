@@ -12,10 +12,13 @@
 #ifndef API_PEER_TRANSPORT_H
 #define API_PEER_TRANSPORT_H
 
+#include <sys/queue.h>
+
 #include "api/http/exchange.h"
 #include "api/http/loop.h"
 #include "api/http/tls.h"
 #include "raft/member/member.h"
+#include "raft/peer/exchange.h"
 
 struct peer_transport; /* opaque */
 struct peer_tls;       /* api/peer/secure.h */
@@ -33,6 +36,8 @@ struct peer_transport_config {
     const struct peer_tls *tls; /* of our own requests; borrowed; NULL: as peer_tls_apply has it */
     /* Requests for other paths on the peer port: /members, /version, /leases, ... (api/etcd) */
     struct http_handler other;
+    /* A question that `member` has sent on its stream; it gets other.arg, and leads to one peer_answer_member. May be NULL. */
+    void (*on_question)(void *arg, uint64_t member, const struct peer_exchange *question);
     bool members_move; /* a member is also dialed at the URL that it advertises, or at which it was found */
 };
 
@@ -75,12 +80,13 @@ struct peer_question {
     struct loop_item item;  /* private until `answered` */
     uint64_t member;        /* whom; its addresses are tried in turn */
     const char *method;     /* "GET", "POST" */
-    char path[160];
+    char path[PEER_TARGET_BYTES];
     const char *content_type; /* NULL: none */
     const char *authorization; /* value of the Authorization header; NULL: none. Owned by the caller */
     struct bytes body;      /* owned by the caller */
     uint32_t timeout_ms;    /* for everything */
     bool to_leader;         /* ends with ERR_LEADER_CHANGED as soon as `member` is not the leader */
+    bool is_brief;          /* a POST that may go on the message stream: it and its answer are short, and it may be asked twice */
     struct loop *loop;      /* where `answered` runs */
     void (*answered)(struct peer_question *q);
     void *arg;
@@ -88,8 +94,16 @@ struct peer_question {
     enum err err;
     unsigned status;
     struct bytes answer; /* the caller's to release */
+    /* Private. */
+    uint64_t deadline_ms;
+    TAILQ_ENTRY(peer_question) link; /* while it waits on a stream, */
+    uint64_t id, late_ms;            /* under this id and until then */
 };
 /* Memory is the caller's and has to live until `answered`. */
 void peer_ask_member(struct peer_transport *t, struct peer_question *q);
+/* Whether brief questions to `member` go on its stream, as far as is known. */
+bool peer_takes_questions(struct peer_transport *t, uint64_t member);
+/* The answer to on_question, with its id. On the peer loop only. */
+void peer_answer_member(struct peer_transport *t, uint64_t member, const struct peer_exchange *answer);
 
 #endif

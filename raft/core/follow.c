@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "base/rare.h"
+#include "raft/core/defer.h"
 #include "raft/core/internal.h"
 #include "raft/core/rival.h"
 
@@ -180,6 +181,13 @@ static size_t count_known(struct raft *r, const struct raft_message *m)
     return known;
 }
 
+/* A member in doubt may have acknowledged less than it has, so its answer can be news. */
+static bool is_notice(const struct raft *r, const struct raft_message *m)
+{
+    return m->reject_hint == RAFT_HINT_NOTICE && m->n_entries == 0 &&
+           r->doubt.kind == RAFT_DOUBT_NONE;
+}
+
 void raft_handle_append(struct raft *r, const struct raft_message *m)
 {
     struct raft_log *l = &r->log;
@@ -192,8 +200,11 @@ void raft_handle_append(struct raft *r, const struct raft_message *m)
         size_t known = count_known(r, m);
         raft_log_append(r, m->entries + known, m->n_entries - known);
         uint64_t last_new = m->index + m->n_entries;
+        uint64_t committed = l->committed;
         raft_log_commit_to(l, m->commit < last_new ? m->commit : last_new);
-        acknowledge(r, m, raft_doubt_may_be_ahead(r) ? l->committed : last_new);
+        if (!is_notice(r, m) || l->committed == committed) {
+            acknowledge(r, m, raft_doubt_may_be_ahead(r) ? l->committed : last_new);
+        }
         raft_doubt_followed(r, m->commit);
         return;
     }

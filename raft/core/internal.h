@@ -66,13 +66,16 @@ struct raft_progress {
     uint64_t next;        /* the next entry to send; match < next */
     uint64_t sent_commit; /* highest commit index on its way there */
     uint64_t pending_snapshot;
-    uint64_t read_ack; /* reads confirmed by its heartbeat answers, counted over the term */
+    /* Reads are numbered over the term; read_helped <= read_ack. */
+    uint64_t read_asked;  /* the last one that a heartbeat to it has carried */
+    uint64_t read_ack;    /* the last one that it has confirmed */
+    uint64_t read_helped; /* the last one that it confirmed while that read still waited */
     enum raft_progress_state state;
     enum raft_ballot vote; /* in the running election */
     bool is_learner;
     bool recent_active; /* heard from since the last quorum check */
     bool flow_paused;   /* nothing more to it until it answers or a heartbeat passes */
-    bool read_acked;
+    bool is_idle;       /* nothing there waits for a commit, as far as is known */
     struct raft_window window;
 };
 
@@ -95,8 +98,6 @@ bool raft_tracker_quorum_active(const struct raft_tracker *t);
 bool raft_tracker_is_singleton(const struct raft_tracker *t);
 enum raft_vote_result raft_tracker_tally(const struct raft_tracker *t, size_t *granted,
                                          size_t *rejected);
-/* Reads that both majorities have confirmed. */
-uint64_t raft_tracker_read_acks(const struct raft_tracker *t);
 
 void raft_progress_become_probe(struct raft_progress *p);
 void raft_progress_become_replicate(struct raft_progress *p);
@@ -228,6 +229,8 @@ enum raft_campaign_kind { RAFT_CAMPAIGN_PRE, RAFT_CAMPAIGN_ELECTION, RAFT_CAMPAI
 struct raft_read {  /* a read request at the leader */
     uint64_t from;  /* RAFT_NONE or this member: answered by a raft_read_state */
     uint64_t index; /* committed when it came */
+    /* The asker, if its question confirms this leader for this one read; else RAFT_NONE. */
+    uint64_t witness;
     struct buf *context;
 };
 
@@ -385,7 +388,9 @@ void raft_set_election_timeout(struct raft *r, uint32_t ticks);
 bool raft_append_own(struct raft *r, const struct raft_entry *e, size_t n); /* false: too much */
 enum err raft_lead_proposal(struct raft *r, const struct raft_message *m);
 bool raft_maybe_send_append(struct raft *r, struct raft_progress *p, bool even_empty);
+void raft_send_notice(struct raft *r, struct raft_progress *p); /* an append that may be empty */
 void raft_broadcast_append(struct raft *r);
+void raft_send_heartbeat(struct raft *r, struct raft_progress *p);
 void raft_broadcast_heartbeat(struct raft *r);
 bool raft_maybe_commit(struct raft *r);
 void raft_handle_append_resp(struct raft *r, struct raft_progress *p, const struct raft_message *m);
@@ -395,6 +400,13 @@ void raft_handle_snapshot_status(struct raft *r, struct raft_progress *p, bool r
 void raft_handle_unreachable(struct raft *r, struct raft_progress *p);
 void raft_handle_transfer(struct raft *r, struct raft_progress *p);
 void raft_tick_heartbeat(struct raft *r);
+
+/* ---- notice.c ---- */
+
+/* The commit index has risen: tell `p` now, or hold that back. */
+void raft_announce_commit(struct raft *r, struct raft_progress *p);
+/* A request of the member `id` has come, so its commit notices must not wait from now on. */
+void raft_expect_commits(struct raft *r, uint64_t id, bool needs_present_one);
 
 /* ---- follow.c: the follower's side ---- */
 
@@ -410,7 +422,10 @@ void raft_switched_config(struct raft *r);
 
 enum err raft_lead_read(struct raft *r, const struct raft_message *m);
 void raft_release_pending_reads(struct raft *r);
-void raft_confirm_reads(struct raft *r);
+/* `p` has answered a heartbeat that carried `position`. */
+void raft_confirm_reads(struct raft *r, struct raft_progress *p, uint64_t position);
+/* The log_term for a question that this follower sends to its leader. */
+uint64_t raft_read_stamp(const struct raft *r, const struct raft_message *question);
 void raft_reset_reads(struct raft *r);
 /* The number that a heartbeat carries so that its answer confirms what waits; false: nothing. */
 bool raft_read_position(const struct raft *r, uint64_t *out);

@@ -66,22 +66,6 @@ uint64_t raft_tracker_committed(const struct raft_tracker *t)
     return raft_joint_committed(&t->conf.voters, &t->conf.voters_outgoing, acks);
 }
 
-static bool acked_reads(const void *arg, uint64_t id, uint64_t *index)
-{
-    const struct raft_progress *p = raft_tracker_get(arg, id);
-    if (p == NULL || !p->read_acked) {
-        return false;
-    }
-    *index = p->read_ack;
-    return true;
-}
-
-uint64_t raft_tracker_read_acks(const struct raft_tracker *t)
-{
-    struct raft_acks acks = {t, acked_reads};
-    return raft_joint_committed(&t->conf.voters, &t->conf.voters_outgoing, acks);
-}
-
 static enum raft_ballot ballot_active(const void *arg, uint64_t id)
 {
     const struct raft_progress *p = raft_tracker_get(arg, id);

@@ -260,6 +260,7 @@ struct raft_config {
     bool step_down_on_removal; /* a leader that is removed or demoted becomes a follower */
     bool apply_before_durable; /* hand out committed entries that the own log does not hold yet */
     bool detects_loss;         /* the log may be older than the leader remembers; see doubt.h */
+    bool saves_messages;       /* fewer commit notices, answers and heartbeats; see defer.h */
     bool has_run;              /* it is known to have published itself in this cluster */
     uint64_t seed;             /* of the election timeouts */
 

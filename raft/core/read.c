@@ -6,15 +6,20 @@
  * majorities have acknowledged is answered. So one round of heartbeats serves every read that waits
  * when it starts. A new leader knows the true commit index only after its first commit: reads wait
  * until then. A sole voter is its own majority and answers at once.
+ *
+ * With saves_messages, a follower's question carries its term, and counts as its answer to a
+ * heartbeat for that one read. raft/README.md, "Why the asker counts", has the argument.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "base/rare.h"
+#include "raft/core/defer.h"
 #include "raft/core/internal.h"
 
-static void push(struct raft_reads *q, const struct raft_message *m, uint64_t index)
+/* Takes the read's context. */
+static void push(struct raft_reads *q, struct raft_read read)
 {
     if (q->head + q->n == q->cap) {
         if (q->head > 0) {
@@ -26,12 +31,7 @@ static void push(struct raft_reads *q, const struct raft_message *m, uint64_t in
             q->v = xrealloc(q->v, q->cap * sizeof(q->v[0]));
         }
     }
-    struct buf *context = m->entries[0].data;
-    q->v[q->head + q->n++] = (struct raft_read){
-        .from = m->from,
-        .index = index,
-        .context = context == NULL ? NULL : buf_ref(context),
-    };
+    q->v[q->head + q->n++] = read;
 }
 
 static struct raft_read pop(struct raft_reads *q)
@@ -110,35 +110,114 @@ bool raft_read_position(const struct raft *r, uint64_t *out)
     return true;
 }
 
-/* The own acknowledgement is given here; the round goes out with the caller's heartbeat. */
-static void wait_for_quorum(struct raft *r, const struct raft_message *m)
+uint64_t raft_read_stamp(const struct raft *r, const struct raft_message *question)
 {
-    push(&r->reads, m, r->log.committed);
-    struct raft_progress *self = raft_tracker_find(&r->tracker, r->id);
-    if (self != NULL) {
-        self->read_acked = raft_read_position(r, &self->read_ack);
+    /* The term of a member that may have lost data says nothing about its votes. */
+    bool is_sound = r->doubt.kind == RAFT_DOUBT_NONE && !r->positions.asks && r->lost_index == 0;
+    bool is_own = question->from == RAFT_NONE;
+    return r->config.saves_messages && is_sound && is_own ? r->term : 0;
+}
+
+static bool is_joint(const struct raft *r)
+{
+    return r->tracker.conf.voters_outgoing.n > 0;
+}
+
+static uint64_t next_position(const struct raft *r)
+{
+    return r->confirmed_reads + r->reads.n + 1;
+}
+
+/* One read, for the count of those who have confirmed it. Only voters are asked about. */
+struct poll {
+    const struct raft *raft;
+    uint64_t position;
+    uint64_t witness;
+};
+
+static enum raft_ballot has_confirmed(const void *arg, uint64_t id)
+{
+    const struct poll *poll = arg;
+    const struct raft *r = poll->raft;
+    bool is_witness = id == poll->witness && !is_joint(r);
+    bool has_answered = raft_tracker_get(&r->tracker, id)->read_ack >= poll->position;
+    return id == r->id || is_witness || has_answered ? RAFT_BALLOT_YES : RAFT_BALLOT_NONE;
+}
+
+static bool is_confirmed(const struct raft *r, uint64_t position, uint64_t witness)
+{
+    const struct poll poll = {r, position, witness};
+    const struct raft_conf_state *conf = &r->tracker.conf;
+    return raft_joint_vote(&conf->voters, &conf->voters_outgoing,
+                           (struct raft_ballots){&poll, has_confirmed}) == RAFT_VOTE_WON;
+}
+
+/* Whether `p` is a voter that no heartbeat has asked about the youngest read. */
+static bool is_unasked(const struct raft *r, const struct raft_progress *p)
+{
+    uint64_t position = 0;
+    return raft_read_position(r, &position) && p->id != r->id && !p->is_learner &&
+           p->read_asked < position;
+}
+
+/* Asks as many voters as the youngest read still needs. It takes those that last answered in time,
+ * so that a slow or silent one delays one read, and not each. */
+static void ask_majority(struct raft *r, uint64_t witness)
+{
+    const struct raft_ids *voters = &r->tracker.conf.voters;
+    const struct poll poll = {r, next_position(r) - 1, witness};
+    size_t n_sure = 0;
+    for (size_t i = 0; i < voters->n; i++) {
+        n_sure += has_confirmed(&poll, voters->id[i]) == RAFT_BALLOT_YES;
     }
+    for (size_t n = n_sure; n <= voters->n / 2; n++) {
+        struct raft_progress *best = NULL;
+        for (struct raft_progress *p = r->tracker.p; p < r->tracker.p + r->tracker.n; p++) {
+            if (is_unasked(r, p) && p->id != witness &&
+                (best == NULL || p->read_helped > best->read_helped)) {
+                best = p;
+            }
+        }
+        ASSERT(best != NULL);
+        raft_send_heartbeat(r, best);
+    }
+}
+
+/* Answers the read if that needs no heartbeats, or else queues it and returns true. Takes its
+ * context. */
+static bool begin_read(struct raft *r, struct raft_read read)
+{
+    read.index = r->log.committed;
+    if (r->config.lease_reads || is_confirmed(r, next_position(r), read.witness)) {
+        respond(r, read.from, read.index, read.context);
+        buf_unref(&read.context);
+        return false;
+    }
+    push(&r->reads, read);
+    return true;
 }
 
 enum err raft_lead_read(struct raft *r, const struct raft_message *m)
 {
-    if (raft_tracker_is_singleton(&r->tracker) && raft_ids_has(&r->tracker.conf.voters, r->id)) {
-        if (committed_in_term(r)) {
-            respond(r, m->from, r->log.committed, m->entries[0].data);
-            return OK;
-        }
-    }
     if (r->pending_reads.n + r->reads.n >= RAFT_READS_MAX) {
         RARE("too many reads wait at the leader");
         return ERR_BUSY;
     }
+    raft_expect_commits(r, m->from, true);
+    struct buf *context = m->entries[0].data;
+    const struct raft_read read = {
+        .from = m->from,
+        .witness = r->config.saves_messages && m->log_term == r->term ? m->from : RAFT_NONE,
+        .context = context == NULL ? NULL : buf_ref(context),
+    };
     if (!committed_in_term(r)) {
         RARE("a read waits for the leader's first commit");
-        push(&r->pending_reads, m, 0);
-    } else if (r->config.lease_reads) {
-        respond(r, m->from, r->log.committed, m->entries[0].data);
+        push(&r->pending_reads, read);
+    } else if (!begin_read(r, read)) {
+        return OK;
+    } else if (r->config.saves_messages && !is_joint(r)) {
+        ask_majority(r, read.witness);
     } else {
-        wait_for_quorum(r, m);
         raft_broadcast_heartbeat(r);
     }
     return OK;
@@ -146,40 +225,49 @@ enum err raft_lead_read(struct raft *r, const struct raft_message *m)
 
 void raft_release_pending_reads(struct raft *r)
 {
-    if (r->pending_reads.n == 0 || !committed_in_term(r)) {
-        return;
-    }
     bool round = false;
-    bool alone =
-        raft_tracker_is_singleton(&r->tracker) && raft_ids_has(&r->tracker.conf.voters, r->id);
-    while (r->pending_reads.n > 0) {
-        struct raft_read read = pop(&r->pending_reads);
-        if (r->config.lease_reads || alone) {
-            respond(r, read.from, r->log.committed, read.context);
-        } else {
-            struct raft_entry e = {.data = read.context};
-            struct raft_message m = {.from = read.from, .n_entries = 1, .entries = &e};
-            wait_for_quorum(r, &m);
-            round = true;
-        }
-        buf_unref(&read.context);
+    while (r->pending_reads.n > 0 && committed_in_term(r)) {
+        round = begin_read(r, pop(&r->pending_reads)) || round;
     }
     if (round) {
         raft_broadcast_heartbeat(r);
     }
 }
 
-void raft_confirm_reads(struct raft *r)
+void raft_confirm_reads(struct raft *r, struct raft_progress *p, uint64_t position)
 {
-    uint64_t confirmed = raft_tracker_read_acks(&r->tracker);
-    uint64_t youngest = r->confirmed_reads + r->reads.n;
-    if (confirmed > youngest) { /* nobody was asked for more; a broken peer may say so */
-        confirmed = youngest;
+    if (position >= next_position(r)) { /* nobody was asked for more; a broken peer may say so */
+        position = next_position(r) - 1;
     }
-    while (r->confirmed_reads < confirmed) {
+    if (position > p->read_ack) {
+        p->read_ack = position;
+        p->read_helped = position > r->confirmed_reads ? position : p->read_helped;
+    }
+    while (r->reads.n > 0 &&
+           is_confirmed(r, r->confirmed_reads + 1, r->reads.v[r->reads.head].witness)) {
         struct raft_read read = pop(&r->reads);
         r->confirmed_reads++;
         respond(r, read.from, read.index, read.context);
         buf_unref(&read.context);
+    }
+}
+
+bool raft_defers_heartbeats(const struct raft *r)
+{
+    for (size_t i = 0; i < r->tracker.n; i++) {
+        if (is_unasked(r, &r->tracker.p[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void raft_send_heartbeats(struct raft *r)
+{
+    for (size_t i = 0; i < r->tracker.n; i++) {
+        if (is_unasked(r, &r->tracker.p[i])) {
+            RARE("a read asks the other voters too");
+            raft_send_heartbeat(r, &r->tracker.p[i]);
+        }
     }
 }

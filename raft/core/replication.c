@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/rare.h"
+#include "raft/core/defer.h"
 #include "raft/core/internal.h"
 
 static uint64_t payload_bytes(const struct raft_entry *e, size_t n)
@@ -155,6 +156,7 @@ enum err raft_lead_proposal(struct raft *r, const struct raft_message *m)
     if (!appended) {
         return ERR_BUSY;
     }
+    raft_expect_commits(r, m->from, false);
     raft_broadcast_append(r);
     return OK;
 }
@@ -188,7 +190,7 @@ static bool maybe_send_snapshot(struct raft *r, struct raft_progress *p)
     return true;
 }
 
-bool raft_maybe_send_append(struct raft *r, struct raft_progress *p, bool even_empty)
+static bool send_append(struct raft *r, struct raft_progress *p, bool even_empty, uint64_t hint)
 {
     if (raft_progress_paused(p)) {
         return false;
@@ -214,6 +216,7 @@ bool raft_maybe_send_append(struct raft *r, struct raft_progress *p, bool even_e
     m->index = p->next - 1;
     m->log_term = prev_term;
     m->commit = r->log.committed;
+    m->reject_hint = n == 0 ? hint : 0;
     for (size_t i = 0; i < n; i++) {
         m->entries[i] = *raft_log_at(&r->log, p->next + i);
         if (m->entries[i].data != NULL) {
@@ -227,6 +230,16 @@ bool raft_maybe_send_append(struct raft *r, struct raft_progress *p, bool even_e
     return true;
 }
 
+bool raft_maybe_send_append(struct raft *r, struct raft_progress *p, bool even_empty)
+{
+    return send_append(r, p, even_empty, 0);
+}
+
+void raft_send_notice(struct raft *r, struct raft_progress *p)
+{
+    (void)send_append(r, p, true, RAFT_HINT_NOTICE);
+}
+
 void raft_broadcast_append(struct raft *r)
 {
     for (size_t i = 0; i < r->tracker.n; i++) {
@@ -236,27 +249,28 @@ void raft_broadcast_append(struct raft *r)
     }
 }
 
+void raft_send_heartbeat(struct raft *r, struct raft_progress *p)
+{
+    struct raft_message *m = raft_message_create(RAFT_MSG_HEARTBEAT, 0);
+    m->to = p->id;
+    /* Never past what that log is known to share with ours. */
+    m->commit = p->match < r->log.committed ? p->match : r->log.committed;
+    if (raft_read_position(r, &p->read_asked)) {
+        m->context_len = 8;
+        for (unsigned k = 0; k < 8; k++) {
+            m->context[k] = (uint8_t)(p->read_asked >> (8 * k));
+        }
+    }
+    p->sent_commit = m->commit;
+    raft_send(r, m);
+}
+
 void raft_broadcast_heartbeat(struct raft *r)
 {
-    uint64_t position = 0;
-    bool reads = raft_read_position(r, &position);
     for (size_t i = 0; i < r->tracker.n; i++) {
-        struct raft_progress *p = &r->tracker.p[i];
-        if (p->id == r->id) {
-            continue;
+        if (r->tracker.p[i].id != r->id) {
+            raft_send_heartbeat(r, &r->tracker.p[i]);
         }
-        struct raft_message *m = raft_message_create(RAFT_MSG_HEARTBEAT, 0);
-        m->to = p->id;
-        /* Never past what that log is known to share with ours. */
-        m->commit = p->match < r->log.committed ? p->match : r->log.committed;
-        if (reads) {
-            m->context_len = 8;
-            for (unsigned k = 0; k < 8; k++) {
-                m->context[k] = (uint8_t)(position >> (8 * k));
-            }
-        }
-        p->sent_commit = m->commit;
-        raft_send(r, m);
     }
 }
 
@@ -354,6 +368,7 @@ void raft_handle_append_resp(struct raft *r, struct raft_progress *p, const stru
         handle_rejection(r, p, m);
         return;
     }
+    p->is_idle = r->config.saves_messages && m->reject_hint == RAFT_HINT_IDLE;
     bool news = raft_progress_update(p, m->index);
     if (!news && !(p->match == m->index && p->state == RAFT_PROBE)) {
         return;
@@ -361,9 +376,13 @@ void raft_handle_append_resp(struct raft *r, struct raft_progress *p, const stru
     advance_state(r, p, m->index);
     if (raft_maybe_commit(r)) {
         raft_release_pending_reads(r);
-        raft_broadcast_append(r);
+        for (size_t i = 0; i < r->tracker.n; i++) {
+            if (r->tracker.p[i].id != r->id) {
+                raft_announce_commit(r, &r->tracker.p[i]);
+            }
+        }
     } else if (id != r->id && raft_progress_can_bump_commit(p, r->log.committed)) {
-        (void)raft_maybe_send_append(r, p, true);
+        raft_announce_commit(r, p);
     }
     if (id != r->id) {
         /* As many appends as the window now takes; each moves next on, so this ends. */
@@ -393,11 +412,7 @@ void raft_handle_heartbeat_resp(struct raft *r, struct raft_progress *p,
     for (unsigned k = 0; k < 8; k++) {
         position |= (uint64_t)m->context[k] << (8 * k);
     }
-    if (!p->read_acked || position > p->read_ack) {
-        p->read_acked = true;
-        p->read_ack = position;
-    }
-    raft_confirm_reads(r);
+    raft_confirm_reads(r, p, position);
 }
 
 void raft_handle_snapshot_status(struct raft *r, struct raft_progress *p, bool reject)

@@ -168,6 +168,8 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
     case LINK_NEWS_CHECK_STRANDED:
         health_link_checked(m, id, news);
         return;
+    case LINK_NEWS_ALARM:
+        return; /* the turn itself does what is due */
     case LINK_NEWS_REMOVED:
         removal_heard(m, id);
         return;

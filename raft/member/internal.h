@@ -21,6 +21,7 @@
 #include "raft/member/budgets.h"
 #include "raft/member/catch_up.h"
 #include "raft/member/commit_pace.h"
+#include "raft/member/defer.h"
 #include "raft/member/defrag.h"
 #include "raft/member/disk.h"
 #include "raft/member/errand.h"
@@ -207,6 +208,7 @@ struct member {
     size_t n_batch, batch_cap;
     bool batch_waits; /* for a leader, or for the fate of earlier proposals */
     struct flight flight;
+    struct deferral deferral;
 
     struct op_list reads;      /* the round in flight */
     struct op_list reads_next; /* for the next round */

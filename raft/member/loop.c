@@ -254,6 +254,7 @@ bool member_turn(struct member *m)
     ops_propose(m);
     read_start_round(m);
     act(m);
+    defer_turn(m);
     apply_some(m);
     health_end_turn(m);
     read_release(m);

@@ -48,6 +48,7 @@ struct member_port {
     /* A snapshot has taken the place of all state: the feed goes on behind `revision` (watch_hub_restored). Comes before later changes. May be NULL. */
     void (*restored)(void *arg, int64_t revision);
     void *arg;
+    _Atomic bool has_watchers; /* the port's owner sets it, so that a follower hears of each commit at once */
     /* Private to the member loop: answers of this turn. Zero-initialise. */
     struct member_op *first, *last;
     size_t n;
@@ -271,7 +272,8 @@ enum link_news {
     LINK_NEWS_CHECK_SILENT,
     LINK_NEWS_CHECK_NARROW,  /* small packets pass, and large ones do not */
     LINK_NEWS_CHECK_WHOLE,
-    LINK_NEWS_CHECK_STRANDED /* whole, and member_is_stranded is true there */
+    LINK_NEWS_CHECK_STRANDED, /* whole, and member_is_stranded is true there */
+    LINK_NEWS_ALARM           /* of set_alarm; it is about no member */
 };
 void member_link_news(struct member *m, uint64_t id, enum link_news news);
 /* The answer to ask_versions: the lowest version ("3.6.0") among the other members that could be asked, "" when none could; and whether all could. Copied. */

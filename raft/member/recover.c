@@ -176,6 +176,7 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     rc->pre_vote = m->cfg.pre_vote;
     rc->check_quorum = true;
     rc->detects_loss = true;
+    rc->saves_messages = true;
     rc->has_run = suspect_has_run(m);
     rc->apply_before_durable = true; /* enough others hold it; engine_log_durable keeps the store behind the log */
     rc->seed = m->cfg.member_id ^ clock_wall_ns(m->cfg.clock);

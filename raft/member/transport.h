@@ -40,6 +40,8 @@ struct member_transport {
     /* Whether `id` has said on a stream that it is etcd, or a Pintle below extras level 4. False for a member that has said nothing
      * since the start; a link that is down keeps the value. NULL: false for all. [any] */
     bool (*is_older)(void *arg, uint64_t id);
+    /* One LINK_NEWS_ALARM is to come after this time, which is below a second. NULL: the member holds no message back (defer.h). */
+    void (*set_alarm)(void *arg, uint32_t after_ns);
 };
 
 #endif

@@ -30,10 +30,11 @@
  * frames are read, and those of a kind that is not known are passed over. Level 2: a MsgProp may
  * have a term, and may be sent twice (raft/core/bound.h). Level 3: a snapshot may be
  * compressed, and may resume (api/peer/packed.h). Level 4: it may be a stream of pairs, and the
- * speaker is no older member in the sense of raft/member/transport.h. Level 5 is in
- * docs/internals/peer-protocol.md. */
+ * speaker is no older member in the sense of raft/member/transport.h. Level 5: questions about
+ * leases may go on the message stream (exchange.h). */
 #define PEER_HEADER_EXTRAS "X-Pintle-Extras"
 #define PEER_EXTRAS_LEVEL 5u
+#define PEER_EXTRAS_QUESTIONS 5u
 #define PEER_EXTRAS_PROPOSALS 2u
 #define PEER_EXTRAS_SNAPSHOTS 3u
 #define PEER_EXTRAS_LARGE_STORES 4u

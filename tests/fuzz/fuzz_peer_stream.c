@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "raft/peer/codec.h"
+#include "raft/peer/exchange.h"
 #include "raft/peer/frame.h"
 
 #define LOCAL 1u
@@ -33,6 +34,10 @@ static void record(struct trace *t, const struct peer_decoder *d, enum peer_fram
     if (frame == PEER_FRAME_EXTRA) {
         bytes_add(&t->frames, &d->extra_kind, sizeof(d->extra_kind));
         bytes_add(&t->frames, d->extra.data, d->extra.len);
+        struct peer_exchange exchange;
+        if (peer_exchange_decode(d->extra, &exchange) == OK) {
+            peer_exchange_encode(&exchange, &t->frames);
+        }
     } else if (frame == PEER_FRAME_MESSAGE) {
         ASSERT(m != NULL);
         ASSERT(d->stream != PEER_STREAM_APPEND || m->type == RAFT_MSG_APP);

@@ -750,9 +750,15 @@ static void on_check_link(void *arg, uint64_t id)
     }
 }
 
+/* It rings late, so that the member finds it due on a slow clock too. */
+static void on_set_alarm(void *arg, uint32_t after_ns)
+{
+    tell(arg, RAFT_NONE, LINK_NEWS_ALARM, after_ns + after_ns / 3);
+}
+
 struct member_transport net_transport(struct node *n)
 {
     return (struct member_transport){.send = on_send, .members_changed = on_members_changed, .active_since_ms = on_active_since,
                                      .ask_versions = on_ask_versions, .proposals = on_linked_proposals, .check_link = on_check_link,
-                                     .leader_changed = leases_leader_changed, .arg = n};
+                                     .leader_changed = leases_leader_changed, .set_alarm = on_set_alarm, .arg = n};
 }

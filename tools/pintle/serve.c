@@ -182,6 +182,12 @@ static void on_peer_request(void *arg, struct http_exchange *x, const struct htt
     }
 }
 
+static void on_peer_question(void *arg, uint64_t member, const struct peer_exchange *question)
+{
+    struct server *s = arg;
+    etcd_server_peer_question(s->etcd, s->peer_loop, member, question);
+}
+
 static void create_peers(struct server *s)
 {
     const struct config *c = &s->config;
@@ -200,6 +206,7 @@ static void create_peers(struct server *s)
         .spool_dir = c->snap_dir,
         .tls = &c->dial,
         .other = {.handle = on_peer_request, .arg = s},
+        .on_question = on_peer_question,
         .members_move = c->members_move,
     };
     s->peers = peer_transport_create(&pc);

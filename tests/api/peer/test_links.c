@@ -398,6 +398,43 @@ static void test_question_to_a_former_leader_is_given_up(void **state)
     world_close(w);
 }
 
+static void test_brief_questions_go_on_the_stream_or_else_as_requests(void **state)
+{
+    (void)state;
+    struct world *w = world_open(2);
+    struct node *n = &w->nodes[0];
+    connect_all(w);
+    assert_true(peer_takes_questions(n->t, 0xa1));
+    struct peer_question q = {.method = "POST", .content_type = "a/b", .authorization = "token", .is_brief = true};
+    bytes_add_str(&q.body, "body");
+    ask(n, &q, 0xa1, "/quick", 60000);
+    assert_int_equal(q.err, OK);
+    assert_int_equal(q.status, 202);
+    assert_true(slice_eq(bytes_slice(&q.answer), slice_str("body")));
+    ask(n, &q, 0xa1, "/echo", 60000);
+    assert_int_equal(q.err, OK);
+    assert_int_equal(q.status, 201);
+
+    const struct member_transport *table = peer_transport_table(n->t);
+    table->leader_changed(table->arg, 0xa1);
+    struct peer_question waiting = {.member = 0xa1, .method = "POST", .path = "/never", .timeout_ms = 60000, .to_leader = true, .is_brief = true,
+                                    .loop = n->loop, .answered = on_answered, .arg = n};
+    peer_ask_member(n->t, &waiting);
+    table->leader_changed(table->arg, RAFT_NONE);
+    wait_for(n, has_versions);
+    n->m.n_versions = 0;
+    assert_int_equal(waiting.err, ERR_LEADER_CHANGED);
+
+    waiting.to_leader = false;
+    peer_ask_member(n->t, &waiting);
+    node_down(w, 1);
+    wait_for(n, has_versions);
+    assert_int_equal(waiting.err, ERR_IO);
+    bytes_deinit(&q.body);
+    bytes_deinit(&q.answer);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +453,7 @@ int main(void)
         cmocka_unit_test(test_stopping_among_traffic),
         cmocka_unit_test(test_lowest_version),
         cmocka_unit_test(test_questions),
+        cmocka_unit_test(test_brief_questions_go_on_the_stream_or_else_as_requests),
         cmocka_unit_test(test_question_to_a_former_leader_is_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -527,6 +527,16 @@ static void other(void *arg, struct http_exchange *x, const struct http_request 
     }
 }
 
+/* Only /quick gets an answer on the stream. */
+static void on_question(void *arg, uint64_t member, const struct peer_exchange *question)
+{
+    struct node *n = arg;
+    if (strcmp(question->target, "/quick") == 0) {
+        peer_answer_member(n->t, member, &(struct peer_exchange){.id = question->id + 1, .status = 500});
+        peer_answer_member(n->t, member, &(struct peer_exchange){.id = question->id, .status = 202, .body = question->body});
+    }
+}
+
 void node_up(struct world *w, unsigned i)
 {
     struct node *n = &w->nodes[i];
@@ -543,6 +553,7 @@ void node_up(struct world *w, unsigned i)
         .election_ms = 1000,
         .spool_dir = n->spool,
         .other = {.handle = other, .arg = n},
+        .on_question = on_question,
         .members_move = w->members_move,
     };
     n->t = peer_transport_create(&cfg);

@@ -119,6 +119,7 @@ void sim_start(struct sim *s, struct sim_member *m)
         .no_forwarding = s->options.no_forwarding,
         .pre_vote = s->options.pre_vote,
         .check_quorum = s->options.check_quorum,
+        .saves_messages = s->options.saves_messages,
         .apply_before_durable = s->options.apply_before_durable,
         .step_down_on_removal = s->options.step_down_on_removal,
         .seed = sim_random(s, UINT64_MAX),

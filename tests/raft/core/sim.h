@@ -60,6 +60,7 @@ struct sim_options {
     bool check_quorum;
     bool apply_before_durable;
     bool step_down_on_removal;
+    bool saves_messages;
     bool stormy; /* more ticks, crashes, cuts and elections; less work */
     uint64_t max_append_bytes;
     uint64_t max_committed_bytes;

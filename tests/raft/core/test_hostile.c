@@ -219,6 +219,7 @@ static void nothing_that_peers_send_ends_the_process(void **state)
             .max_append_bytes = (round & 1u) != 0 ? 40 : RAFT_APPEND_BYTES,
             .max_inflight = (round & 2u) != 0 ? 2 : RAFT_INFLIGHT,
             .check_quorum = (round & 4u) != 0,
+            .saves_messages = (round & 8u) != 0,
             .conf = {.voters = {3, {1, 2, 3}}},
             .seed = round,
         };

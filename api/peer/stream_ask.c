@@ -1,0 +1,110 @@
+/* stream_ask.c - short questions and their answers on the message streams (raft/peer/exchange.h).
+ *
+ * A stream can be lost, or stuck behind a large message. So a question that has no answer after
+ * half an election timeout, or whose stream ends, is asked again as a request of its own. Only a
+ * question that may be asked twice can therefore go this way.
+ */
+#include "api/peer/internal.h"
+#include "base/assert.h"
+
+static void leave_stream(struct peer *p, struct peer_question *q)
+{
+    TAILQ_REMOVE(&p->asked, q, link);
+    p->n_asked--;
+}
+
+static void ask_again(struct peer *p, struct peer_question *q)
+{
+    leave_stream(p, q);
+    ask_by_request(p->t, q);
+}
+
+static void on_late(struct loop *l, struct loop_timer *timer)
+{
+    struct peer *p = CONTAINER_OF(timer, struct peer, asked_timer);
+    struct peer_question *q;
+    while ((q = TAILQ_FIRST(&p->asked)) != NULL && q->late_ms <= loop_now_ms(l)) {
+        ask_again(p, q);
+    }
+    if (q != NULL) {
+        loop_timer_set(l, timer, q->late_ms);
+    }
+}
+
+static bool send_exchange(struct peer *p, uint32_t kind, const struct peer_exchange *x)
+{
+    struct bytes *body = &p->t->scratch;
+    bytes_reset(body);
+    peer_exchange_encode(x, body);
+    return stream_out_extra(p, kind, bytes_slice(body));
+}
+
+bool stream_ask(struct peer_transport *t, struct peer_question *q)
+{
+    struct peer *p = peer_find(t, q->member);
+    if (p == NULL || p->extras < PEER_EXTRAS_QUESTIONS || p->n_asked == STREAM_ASKS_MAX) {
+        return false;
+    }
+    struct link_info info;
+    link_info(p->link, &info);
+    struct peer_exchange x = {.id = ++t->last_question_id, .body = bytes_slice(&q->body)};
+    memcpy(x.target, q->path, sizeof(x.target));
+    if (!info.reading[PEER_STREAM_MESSAGE] || !send_exchange(p, PEER_EXTRA_QUESTION, &x)) {
+        return false;
+    }
+    q->id = x.id;
+    q->late_ms = loop_now_ms(t->cfg.loop) + t->cfg.election_ms / 2;
+    TAILQ_INSERT_TAIL(&p->asked, q, link);
+    if (p->n_asked++ == 0) {
+        p->asked_timer.fire = on_late;
+        loop_timer_set(t->cfg.loop, &p->asked_timer, q->late_ms);
+    }
+    return true;
+}
+
+void stream_ask_again(struct peer *p)
+{
+    while (!TAILQ_EMPTY(&p->asked)) {
+        ask_again(p, TAILQ_FIRST(&p->asked));
+    }
+    loop_timer_clear(p->t->cfg.loop, &p->asked_timer);
+}
+
+/* Answers mostly come in the order of the questions, so the search is short. */
+static void take_answer(struct peer *p, const struct peer_exchange *x)
+{
+    struct peer_question *q = TAILQ_FIRST(&p->asked);
+    while (q != NULL && q->id < x->id) {
+        q = TAILQ_NEXT(q, link);
+    }
+    if (q != NULL && q->id == x->id) {
+        leave_stream(p, q);
+        q->status = x->status;
+        bytes_add(&q->answer, x->body.data, x->body.len);
+        ask_answer(q, OK);
+    }
+}
+
+enum err stream_ask_receive(struct peer *p, uint32_t kind, struct slice frame)
+{
+    if (kind != PEER_EXTRA_QUESTION && kind != PEER_EXTRA_ANSWER) {
+        return OK;
+    }
+    struct peer_exchange x;
+    enum err e = peer_exchange_decode(frame, &x);
+    const struct peer_transport_config *cfg = &p->t->cfg;
+    if (e == OK && kind == PEER_EXTRA_ANSWER) {
+        take_answer(p, &x);
+    } else if (e == OK && cfg->on_question != NULL) {
+        cfg->on_question(cfg->other.arg, p->id, &x);
+    }
+    return e;
+}
+
+void peer_answer_member(struct peer_transport *t, uint64_t member, const struct peer_exchange *x)
+{
+    struct peer *p = peer_find(t, member);
+    if (p != NULL) {
+        (void)send_exchange(p, PEER_EXTRA_ANSWER, x); /* without an answer, it asks again */
+    }
+}
