@@ -4,8 +4,12 @@
  * half an election timeout, or whose stream ends, is asked again as a request of its own. Only a
  * question that may be asked twice can therefore go this way.
  */
+#include <sys/param.h>
+
 #include "api/peer/internal.h"
 #include "base/assert.h"
+
+#define ROOM_POLL_MS 2u
 
 static void leave_stream(struct peer *p, struct peer_question *q)
 {
@@ -23,11 +27,14 @@ static void on_late(struct loop *l, struct loop_timer *timer)
 {
     struct peer *p = CONTAINER_OF(timer, struct peer, asked_timer);
     struct peer_question *q;
-    while ((q = TAILQ_FIRST(&p->asked)) != NULL && q->late_ms <= loop_now_ms(l)) {
+    /* A question that finds no room among the requests keeps its place, where a late answer still
+     * reaches it. */
+    while ((q = TAILQ_FIRST(&p->asked)) != NULL && q->late_ms <= loop_now_ms(l) &&
+           (p->t->n_asks < BRIEF_ASKS_MAX || q->deadline_ms <= transport_now_ms(p->t))) {
         ask_again(p, q);
     }
     if (q != NULL) {
-        loop_timer_set(l, timer, q->late_ms);
+        loop_timer_set(l, timer, MAX(q->late_ms, loop_now_ms(l) + ROOM_POLL_MS));
     }
 }
 
@@ -53,7 +60,7 @@ bool stream_ask(struct peer_transport *t, struct peer_question *q)
         return false;
     }
     q->id = x.id;
-    q->late_ms = loop_now_ms(t->cfg.loop) + t->cfg.election_ms / 2;
+    q->late_ms = loop_now_ms(t->cfg.loop) + MIN(t->cfg.election_ms, q->timeout_ms) / 2;
     TAILQ_INSERT_TAIL(&p->asked, q, link);
     if (p->n_asked++ == 0) {
         p->asked_timer.fire = on_late;

@@ -41,7 +41,7 @@ void raft_expect_commits(struct raft *r, uint64_t id, bool needs_present_one)
 bool raft_defers_notices(const struct raft *r)
 {
     for (size_t i = 0; r->role == RAFT_LEADER && i < r->tracker.n; i++) {
-        if (r->tracker.p[i].is_idle && lacks_commit(r, &r->tracker.p[i])) {
+        if (lacks_commit(r, &r->tracker.p[i])) {
             return true;
         }
     }

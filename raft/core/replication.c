@@ -261,7 +261,8 @@ void raft_send_heartbeat(struct raft *r, struct raft_progress *p)
             m->context[k] = (uint8_t)(p->read_asked >> (8 * k));
         }
     }
-    p->sent_commit = m->commit;
+    /* A heartbeat is no commit notice, because only an append ends the doubt of a start. */
+    p->sent_commit = r->config.saves_messages ? p->sent_commit : m->commit;
     raft_send(r, m);
 }
 

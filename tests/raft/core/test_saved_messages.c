@@ -362,6 +362,24 @@ static void a_member_that_may_have_lost_its_state_does_not_confirm_a_leader(void
     }
 }
 
+static void a_member_that_repairs_its_log_does_not_confirm_a_leader(void **state)
+{
+    (void)state;
+    struct world w;
+    start(&w, 3, 0);
+    raft_suspect(w.nodes[2].raft, 2, 99);
+    act(&w, 2);
+    w.nodes[2].is_cut_off = true;
+    raft_step_down(w.nodes[1].raft);
+    elect(&w, 1);
+    const struct raft_message beat = {.type = RAFT_MSG_HEARTBEAT, .from = 1, .to = 2, .term = 3};
+    deliver(&w, raft_message_copy(&beat));
+    lose_all(&w);
+    begin_read(&w, 2);
+    assert_false(is_answered_alone(&w, 2));
+    stop(&w);
+}
+
 static void the_voters_at_the_time_of_the_answer_decide(void **state)
 {
     (void)state;
@@ -473,6 +491,21 @@ static void an_idle_follower_gets_its_notice_when_the_wait_ends(void **state)
     end_with_told_follower(&w);
 }
 
+static void a_heartbeat_does_not_stand_in_for_a_notice(void **state)
+{
+    (void)state;
+    struct world w;
+    start_with_held_notice(&w);
+    raft_tick(w.nodes[1].raft);
+    act(&w, 1);
+    settle(&w);
+    assert_true(raft_defers_notices(w.nodes[1].raft));
+    w.n_sent = 0;
+    end_deferral(&w);
+    assert_int_equal(w.n_sent, 2); /* it advances nothing, so it is answered */
+    end_with_told_follower(&w);
+}
+
 static void a_follower_that_reads_gets_its_notice_at_once(void **state)
 {
     (void)state;
@@ -517,11 +550,13 @@ int main(void)
         cmocka_unit_test(a_member_that_forwards_a_question_does_not_vouch_for_the_asker),
         cmocka_unit_test(a_question_confirms_no_read_but_its_own),
         cmocka_unit_test(a_member_that_may_have_lost_its_state_does_not_confirm_a_leader),
+        cmocka_unit_test(a_member_that_repairs_its_log_does_not_confirm_a_leader),
         cmocka_unit_test(the_voters_at_the_time_of_the_answer_decide),
         cmocka_unit_test(a_new_leader_answers_no_question_before_its_first_commit),
         cmocka_unit_test(a_commit_notice_is_not_answered),
         cmocka_unit_test(a_probe_is_answered_although_it_brings_a_commit),
         cmocka_unit_test(an_idle_follower_gets_its_notice_when_the_wait_ends),
+        cmocka_unit_test(a_heartbeat_does_not_stand_in_for_a_notice),
         cmocka_unit_test(a_follower_that_reads_gets_its_notice_at_once),
         cmocka_unit_test(a_follower_that_writes_gets_its_notice_before_it_has_synced),
         cmocka_unit_test(a_change_of_membership_is_announced_at_once),
