@@ -1,7 +1,5 @@
 """Parts that measure what a request costs the server: its CPU time, or the bytes that it writes."""
-import contextlib
 import dataclasses
-import http.client
 import os
 import re
 import subprocess
@@ -159,13 +157,6 @@ def resumed_watches(subject: Subject, sizes: Sizes) -> Results:
                     server, lambda: follow(server, watches, N_WATCHES * events, pace))
 
 
-def gateway_gets(server: Server, count: int) -> None:
-    with contextlib.closing(http.client.HTTPConnection(server.url.split("/")[-1])) as connection:
-        for _ in range(count):
-            connection.request("POST", "/v3/kv/range", '{"key": "aG90"}')
-            expect("keys", connection.getresponse().read().count(b'"key"'), 1)
-
-
 def other_requests(subject: Subject, sizes: Sizes) -> Results:
     names, span = keys(b"k/", sizes.keys // 10), wire.prefix(b"k/")
     with subject.running() as server:
@@ -174,7 +165,6 @@ def other_requests(subject: Subject, sizes: Sizes) -> Results:
         yield "large-txn", loaded["us"]
         yield "hot-key", send(server, "KV/Put", wire.put(b"hot", b"v"), times=2000)["us"]
         written_bytes(server)
-        yield "gateway", cpu_of(server, lambda: gateway_gets(server, 1000))
         yield "count", listed(server, wire.read(span, count_only=True), 0, 10)
         yield "sorted", listed(server, wire.read(span, newest_first=True, limit=10), 10, 3)
         yield "filtered", listed(server, wire.read(span, min_mod_revision=revision), 100, 3)

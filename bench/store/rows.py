@@ -113,7 +113,6 @@ ROWS: dict[Part, dict[str, tuple[str, str]]] = {
     costs.other_requests: {
         "large-txn": ("transaction of 100 puts", "CPU us"),
         "hot-key": ("put of one key, again and again", "CPU us"),
-        "gateway": ("1,000 gets through the JSON gateway", "CPU ms"),
         "count": ("100,000 keys: count", "CPU us"),
         "sorted": ("100,000 keys: the ten newest", "CPU us"),
         "filtered": ("100,000 keys: those of the last revision", "CPU us"),
