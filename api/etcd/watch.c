@@ -16,6 +16,8 @@
 
 #include "api/etcd/insight.h"
 #include "api/etcd/watch_large.h"
+#include "api/etcd/watch_spec.h"
+#include "api/grpc/watch_pace.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "engine/watch.h"
@@ -37,6 +39,7 @@ struct stream_watch {
     struct watcher *watcher; /* owned */
     struct stream_watch *next;         /* in its hash slot */
     LIST_ENTRY(stream_watch) blocked_link; /* in the stream's list of those without room */
+    struct paced_watch paced;
     bool blocked;
     bool dead; /* its revision was compacted; the id stays taken until the client cancels it */
     bool progress_notify;
@@ -52,6 +55,7 @@ struct watch_stream {
     int64_t next_id;
     LIST_HEAD(, stream_watch) blocked;
     struct event_sender *sender; /* ref; of a large revision, or NULL */
+    struct watch_pace pace;
     struct bytes later;          /* responses that wait for it */
     size_t watches_bytes;
     enum { ROOM_NONE, ROOM_AWAITED, ROOM_RESERVED } room; /* in the budget, for the next large delivery */
@@ -145,6 +149,7 @@ static void unblock(struct stream_watch *w)
 
 static void delete(struct watch_stream *s, struct stream_watch *w)
 {
+    watch_pace_flush(&s->pace);
     struct stream_watch **p = slot_of(s, w->id);
     while (*p != w) {
         p = &(*p)->next;
@@ -230,6 +235,7 @@ static void send_control(struct watch_stream *s, const struct response *r)
     uint64_t began_ns = now_ns(s);
     uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
     struct slice message = {head, encode_head(s, r, head)};
+    watch_pace_flush(&s->pace);
     if (s->sender == NULL) {
         send_message(s->call, message);
     } else {
@@ -240,12 +246,11 @@ static void send_control(struct watch_stream *s, const struct response *r)
 }
 
 /* One response with the events from `events`, n of them. */
-static void send_events(struct watch_stream *s, const struct response *r, const struct slice *events, size_t n)
+static void send_events(struct watch_stream *s, struct slice head, const struct slice *events, size_t n)
 {
-    uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
     struct slice few[17];
     struct slice *pieces = n < ARRAY_LEN(few) ? few : xalloc((n + 1) * sizeof(*pieces));
-    pieces[0] = (struct slice){head, encode_head(s, r, head)};
+    pieces[0] = head;
     memcpy(pieces + 1, events, n * sizeof(*events));
     grpc_send(s->call, pieces, n + 1);
     if (pieces != few) {
@@ -256,15 +261,15 @@ static void send_events(struct watch_stream *s, const struct response *r, const 
 /* Greedy: each fragment holds at least one event and stays below the threshold unless that one alone does not. */
 static void send_fragments(struct watch_stream *s, struct response *r, const struct watch_delivery *d, size_t threshold)
 {
-    size_t from = 0;
-    while (from < d->n_events) {
+    uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
+    for (size_t from = 0; from < d->n_events;) {
         size_t bytes = REPLY_HEADER_MAX + d->events[from].len;
         size_t to = from + 1;
         while (to < d->n_events && bytes + d->events[to].len < threshold) {
             bytes += d->events[to++].len;
         }
         r->fragment = to < d->n_events;
-        send_events(s, r, d->events + from, to - from);
+        send_events(s, slice_of(head, encode_head(s, r, head)), d->events + from, to - from);
         from = to;
     }
 }
@@ -367,9 +372,14 @@ static void send_delivery(struct stream_watch *w, const struct watch_delivery *d
     size_t threshold = fragment_threshold(w->stream);
     w->sent = true;
     if (w->fragment && d->n_events > 1 && d->bytes + REPLY_HEADER_MAX >= threshold) {
+        watch_pace_flush(&w->stream->pace);
         send_fragments(w->stream, &r, d, threshold);
-    } else {
-        send_events(w->stream, &r, d->events, d->n_events);
+        return;
+    }
+    uint8_t bytes[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
+    struct slice head = {bytes, encode_head(w->stream, &r, bytes)};
+    if (!watch_pace_hold(&w->stream->pace, &w->paced, head, d->events, d->n_events, d->bytes)) {
+        send_events(w->stream, head, d->events, d->n_events);
     }
 }
 
@@ -479,6 +489,7 @@ static bool on_deliver_large(void *arg, struct watcher *watcher, const struct wa
     uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
     size_t head_len = encode_head(s, &(struct response){.revision = revision->header_revision, .id = w->id}, head);
     w->sent = true;
+    watch_pace_flush(&s->pace);
     s->sender = event_sender_start(&(struct event_sender_spec){.call = s->call,
                                                                .hub = s->loop->port.hub,
                                                                .revision = revision,
@@ -536,29 +547,9 @@ static enum err check_caller(struct watch_stream *s, const Etcdserverpb__WatchCr
     return e == OK && s->login.user == NULL ? caller_login_identify(s->call, &s->login, &who) : e;
 }
 
-static bool range_is_empty(struct slice key, struct slice end)
-{
-    bool to_the_end = end.len == 1 && end.data[0] == 0;
-    return end.len > 0 && !to_the_end && slice_cmp(key, end) >= 0;
-}
-
-static unsigned filters_of(const Etcdserverpb__WatchCreateRequest *q)
-{
-    unsigned filters = 0;
-    for (size_t i = 0; i < q->n_filters; i++) {
-        if (q->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT) {
-            filters |= WATCH_NO_PUT;
-        } else if (q->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE) {
-            filters |= WATCH_NO_DELETE;
-        }
-    }
-    return filters;
-}
-
 static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *q)
 {
-    struct slice key = q->key.len == 0 ? slice_of("\0", 1) : slice_of(q->key.data, q->key.len);
-    struct slice end = slice_of(q->range_end.data, q->range_end.len);
+    struct watch_spec spec = watch_spec_of(q);
     if (q->start_revision < 0) {
         refuse(s, "etcdserver: mvcc: required revision has been compacted");
         return;
@@ -568,7 +559,7 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
         refuse_caller(s, e);
         return;
     }
-    if (range_is_empty(key, end)) {
+    if (watch_spec_is_empty(&spec)) {
         refuse(s, "mvcc: watcher range is empty");
         return;
     }
@@ -588,8 +579,8 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
     w->progress_notify = q->progress_notify;
     w->fragment = q->fragment;
     insert(s, w);
-    struct watch_spec spec = {.key = key, .range_end = end, .start_revision = q->start_revision, .filters = filters_of(q),
-                              .prev_kv = q->prev_kv, .owner = &owner, .arg = w};
+    spec.owner = &owner;
+    spec.arg = w;
     int64_t live = 0;
     w->watcher = watch_add(s->loop->port.hub, &spec, &live);
     s->watches_bytes += watch_bytes(w);
@@ -625,7 +616,7 @@ static bool all_synced(const struct watch_stream *s)
 /* A row of requests looks at the watches only once. */
 static void progress(struct watch_stream *s)
 {
-    if (watch_hub_revision(s->loop->port.hub) < s->created_at) { /* the pacer has held changes */
+    if (s->n > 0 && watch_hub_revision(s->loop->port.hub) < s->created_at) { /* changes are on their way */
         loop_timer_set(s->loop->loop, &s->retry_timer, loop_now_ms(s->loop->loop) + 1);
         return;
     }
@@ -722,7 +713,7 @@ static void watch_started(struct grpc_call *c)
 {
     struct etcd_server *server = server_of(c);
     struct watch_stream *s = xcalloc(1, sizeof(*s));
-    s->call = c;
+    s->call = s->pace.call = c;
     s->loop = loop_of(server, grpc_call_loop(c));
     s->n_slots = 4;
     s->slots = xcalloc(s->n_slots, sizeof(struct stream_watch *));
@@ -765,6 +756,7 @@ static void watch_ended(struct grpc_call *c)
     gauge_add(s->loop->server->watch_streams, -1);
     loop_timer_clear(s->loop->loop, &s->timer);
     loop_timer_clear(s->loop->loop, &s->retry_timer);
+    watch_pace_flush(&s->pace);
     LIST_REMOVE(s, link);
     caller_login_deinit(&s->login);
     event_sender_unref(&s->sender);
@@ -791,6 +783,8 @@ struct watch_load watch_load_of(const struct etcd_client *client)
 /* A stream stays open as long as its client likes; its client resumes it elsewhere. */
 static void watch_draining(struct grpc_call *c)
 {
+    struct watch_stream *s = *grpc_call_state(c);
+    watch_pace_flush(&s->pace);
     status_finish(c, ERR_STOPPED);
 }
 

@@ -17,6 +17,7 @@ struct client_origin {
     uint64_t accepted_ms;
     char address[HTTP_REMOTE_BYTES]; /* "host:port", "unix:pid=N" or "in-process" */
     int64_t certificate_end_s;       /* Unix time of the client certificate's expiry; 0: none */
+    uint64_t watch_paid_us;          /* see api/grpc/watch_pace.c */
     void *state;                     /* for the service; `release` frees it with the origin */
     void (*release)(void *state);
 };

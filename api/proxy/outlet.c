@@ -38,6 +38,11 @@ void payload_unref(struct payload **payload)
     free(p);
 }
 
+struct slice payload_slice(const struct payload *payload)
+{
+    return bytes_slice(&payload->bytes);
+}
+
 static size_t copy_from(const struct bytes *from, size_t at, uint8_t *dst, size_t room)
 {
     size_t n = MIN(from->len - at, room);

@@ -19,6 +19,7 @@ struct payload; /* opaque */
  * the one client that gets it. */
 struct payload *payload_create(struct bytes *bytes, struct upstream *shared_by);
 void payload_unref(struct payload **payload);
+struct slice payload_slice(const struct payload *payload);
 
 struct outlet {
     struct grpc_call *call; /* set by the owner */

@@ -164,6 +164,7 @@ static void free_group(struct group *g)
 
 static void free_watcher(struct watcher *w)
 {
+    watch_pace_flush(&w->stream->pace);
     (void)dict_remove(&w->stream->by_id, slice_of(&w->want.id, sizeof(w->want.id)));
     *w->prev = w->next;
     if (w->next != NULL) {

@@ -26,6 +26,7 @@ struct variant {
 void watch_post(struct stream *s, const struct bytes *message)
 {
     struct slice piece = bytes_slice(message);
+    watch_pace_flush(&s->pace);
     grpc_send(s->call, &piece, 1);
 }
 
@@ -72,6 +73,7 @@ static void on_reader_changed(struct lane_reader *reader)
 void watch_deliver_init(struct stream *s)
 {
     s->out.call = s->call;
+    s->pace.call = s->call;
     s->reader = (struct lane_reader){.is_ready = reader_is_ready,
                                      .changed = on_reader_changed,
                                      .out = s->proxy->prefix.len == 0 ? &s->out : NULL};
@@ -82,6 +84,7 @@ void watch_deliver_init(struct stream *s)
 static void fall_behind(struct watcher *w, int64_t revision)
 {
     w->want.next_revision = MAX(w->want.next_revision, revision);
+    watch_pace_flush(&w->stream->pace);
     watch_separate(w);
 }
 
@@ -118,6 +121,22 @@ static struct payload *events_for(const struct watcher *w, const struct watch_vi
     return variant->events;
 }
 
+/* The events of a watcher that is behind are never held, because a relayed answer would pass
+ * them. */
+static void send_events(struct watcher *w, const struct watch_view *v, struct slice head,
+                        struct payload *events)
+{
+    struct watch_pace *pace = &w->stream->pace;
+    const struct slice piece = payload_slice(events);
+    if (v->created || v->canceled || v->compact_revision != 0) {
+        watch_pace_flush(pace);
+    } else if (w->group->owner == NULL &&
+               watch_pace_hold(pace, &w->paced, head, &piece, 1, piece.len)) {
+        return;
+    }
+    outlet_send(&w->stream->out, head, events);
+}
+
 static void deliver(struct watcher *w, const struct watch_view *v, struct bytes *head,
                     struct variant variants[VARIANTS])
 {
@@ -136,7 +155,7 @@ static void deliver(struct watcher *w, const struct watch_view *v, struct bytes 
             fall_behind(w, v->events[0].revision);
             return;
         }
-        outlet_send(&w->stream->out, bytes_slice(head), events);
+        send_events(w, v, bytes_slice(head), events);
     }
     w->want = after;
     w->told = true;

@@ -10,6 +10,7 @@
 #ifndef API_PROXY_WATCH_INTERNAL_H
 #define API_PROXY_WATCH_INTERNAL_H
 
+#include "api/grpc/watch_pace.h"
 #include "api/proxy/internal.h"
 #include "api/proxy/lane.h"
 #include "api/proxy/watch_view.h"
@@ -35,6 +36,7 @@ struct watcher {
     struct watcher *next, **prev;           /* the stream's */
     struct watcher *next_peer, **prev_peer; /* the group's */
     struct watch_want want;
+    struct paced_watch paced;
     bool told;                         /* the client has been told that this watch is created */
     uint8_t header[HEADER_KEPT_BYTES]; /* the last response header that it was sent */
     size_t n_header;
@@ -56,6 +58,7 @@ struct stream {
     struct bytes waiting;  /* owned; the requests that came after it, each preceded by its length */
     size_t waiting_at, n_waiting;
     struct outlet out;
+    struct watch_pace pace;
     /* For the stream's own lane, which carries those of its watchers that are behind. */
     struct lane_reader reader;
     int64_t known_revision; /* the cluster's revision in the last answer to `check` */
