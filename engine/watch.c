@@ -5,7 +5,8 @@
  *     CATCHING ──► LIVE       at the feed's end
  *     CATCHING ──► DEAD       compacted
  *     LIVE, CATCHING ──► WAITING   its stream is full
- *     LIVE ──► CATCHING       a snapshot took the place of what would have come by the feed
+ *     LIVE ──► CATCHING       a snapshot took the place of what would have come by the feed, or a
+ *                             round had more for it than one delivery holds
  *
  * A watcher is WAITING when it is new, or when its stream was full and watch_resume has not been
  * called. Only LIVE ones are matched against batches, only CATCHING ones against history; both by
@@ -19,8 +20,9 @@
  *             wait for a long scan. All read up to the hub's revision, and whoever has got that
  *             far is LIVE: the next batch is the first it has not seen.
  *
- * Round       One batch or slice is matched, and then offered group by group. When the budget is
- *             spent, the round pauses; to everything else that is like a long callback.
+ * Round       A slice, or the batches that came together, are matched and then offered group by
+ *             group. When the budget is spent, the round pauses; to everything else that is like a
+ *             long callback.
  *
  * Callbacks   may add, resume and remove watchers. While one runs no list changes under the loops:
  *             additions and resumptions are remembered and take place at the end of the dispatch;
@@ -35,11 +37,7 @@
 #include "base/mem.h"
 #include "base/rare.h"
 #include "engine/watch_admission.h"
-#include "engine/watch_dispatch.h"
-#include "engine/watch_match.h"
-#include "engine/watch_slice.h"
-
-enum watcher_state { WAITING, CATCHING, LIVE, DEAD, N_STATES };
+#include "engine/watch_internal.h"
 
 #define BIT(s) (1u << (unsigned)(s))
 static const unsigned legal[N_STATES] = {
@@ -51,69 +49,8 @@ static const unsigned legal[N_STATES] = {
 static const enum watch_list list_of[N_STATES] = {
     [WAITING] = LIST_PARKED, [CATCHING] = LIST_CATCHING, [LIVE] = LIST_LIVE, [DEAD] = LIST_PARKED};
 
-struct watcher {
-    struct watch_group *group;
-    struct watcher *following; /* of the same list of the group */
-    struct watcher **pointed_at_by;
-    /* Lowest revision not given. Kept up for LIVE ones only when something is given to them: what
-     * they have seen is all before the hub's revision too. */
-    int64_t next;
-    int64_t start; /* progress may be told from here on */
-    const struct watch_owner *owner;
-    void *arg;
-    uint32_t catcher; /* place among the hub's catchers while CATCHING */
-    uint32_t admission; /* the number of the one that it needs; 0: none */
-    uint8_t filters;
-    uint8_t form; /* enum event_form */
-    uint8_t state;
-    bool removed;  /* in a dispatch: to be freed at its end */
-    bool resumed;  /* in a dispatch: to be placed at its end */
-    bool deferred; /* stands in the hub's list for the end of the dispatch */
-};
-
 #define EFFORT_OFFER 12u
 #define OFFER_BYTES_PER_UNIT 64u /* that an owner copies into fresh memory */
-
-struct round {
-    struct event_batch *batch; /* ref; NULL: there is no round */
-    enum watch_list list;
-    int64_t from, to; /* it has all changes of the revisions from..to-1 */
-    int64_t reached;  /* before this revision, no watcher's events were cut short */
-    bool is_matched;
-    size_t n_groups;        /* that were begun */
-    struct watcher *unseen; /* the next of the last of them */
-};
-
-struct watch_hub {
-    struct engine *engine;
-    struct watch_matcher *matcher;
-    struct watch_dispatch *dispatch;
-    int64_t revision;
-    bool dispatching;
-    struct round round;
-    bool is_paused;
-    size_t effort, effort_max; /* since the last step */
-    uint64_t n_changes;        /* see watch_hub_changes */
-    struct watcher **catchers; /* owned */
-    size_t n_catchers, cap_catchers;
-    struct watcher **deferred; /* owned */
-    size_t n_deferred, cap_deferred;
-    int64_t scan_from;                         /* the slice after this one begins here or later */
-    bool near_turn;                            /* the next slice is for those near the feed's end */
-    struct gauge *watchers_gauge, *slow_gauge; /* NULL without metrics */
-    struct counter *events_counter;
-    uint64_t n_delivered; /* events of this dispatch, for the counter */
-    void (*start_worker)(void *arg); /* NULL: the hub waits for the disk itself */
-    void *worker_arg;
-    struct cold cold; /* previous values that this dispatch has missed */
-    bool may_wait;    /* in this dispatch */
-    bool working;     /* a worker has the slice */
-    struct watch_slice slice;
-    uint32_t admission;   /* the number of the next one; 0: no watcher has to wait */
-    bool has_unadmitted;
-    uint64_t admitted_ms; /* the time of the last one */
-    uint64_t n_slices;    /* that a worker has read since */
-};
 
 /* --- lists and states
  * --------------------------------------------------------------------------------- */
@@ -207,6 +144,9 @@ static void watcher_free(struct watch_hub *h, struct watcher *w)
     if (g->n_watchers == 0) {
         watch_matcher_remove(h->matcher, &g);
     }
+    if (--h->n_watchers == 0) {
+        h->feed = 0;
+    }
     if (h->watchers_gauge != NULL) {
         gauge_add(h->watchers_gauge, -1);
     }
@@ -276,9 +216,10 @@ static void keep_waiting(struct watch_hub *h, struct watcher *w, int64_t first)
 
 static void offer_large(struct watch_hub *h, struct watcher *w, int64_t revision)
 {
-    struct watch_revision r = {.batch = h->round.batch,
+    bool is_live = h->round.list == LIST_LIVE;
+    struct watch_revision r = {.batch = h->batches[is_live ? revision - h->round.from : 0],
                                .revision = revision,
-                               .header_revision = h->revision,
+                               .header_revision = is_live ? revision : h->revision,
                                .filters = w->filters,
                                .prev_kv = w->form == EVENT_WITH_PREV};
     watcher_range(w, &r.key, &r.range_end);
@@ -311,7 +252,7 @@ static void offer(struct watch_hub *h, struct watcher *w)
         }
         return;
     }
-    d->header_revision = h->revision;
+    d->header_revision = h->round.list == LIST_LIVE ? o.last : h->revision;
     check_delivery(w, d, o.first, o.last);
     ASSERT(o.last < done);
     w->resumed = o.is_cold; /* then it catches up, once a worker has loaded the values */
@@ -332,22 +273,27 @@ static bool is_due(const struct round *r, const struct watcher *w)
     return !w->removed && w->next < r->to && (r->list == LIST_LIVE || w->next >= r->from);
 }
 
-/* Takes the batch. */
-static void begin_round(struct watch_hub *h, struct event_batch *b, enum watch_list list,
-                        int64_t from, int64_t to)
+/* Takes the batches. */
+static void begin_round(struct watch_hub *h, struct event_batch *const *batches, size_t n,
+                        enum watch_list list, int64_t from, int64_t to)
 {
     begin_dispatch(h);
-    h->round = (struct round){.batch = b, .list = list, .from = from, .to = to, .reached = to};
+    memcpy(h->batches, batches, n * sizeof(struct event_batch *));
+    h->round = (struct round){.n_batches = n, .list = list, .from = from, .to = to, .reached = to};
 }
 
 /* false: the budget is spent before the round's end. */
 static bool run_round(struct watch_hub *h)
 {
     struct round *r = &h->round;
-    r->is_matched = r->is_matched || watch_dispatch_match(h->dispatch, h->matcher, r->list,
-                                                          r->batch, &h->effort, h->effort_max);
-    RARE_IF(!r->is_matched, "the hub pauses while it matches");
-    while (r->is_matched) {
+    for (; r->n_matched < r->n_batches; r->n_matched++) {
+        if (!watch_dispatch_match(h->dispatch, h->matcher, r->list, h->batches[r->n_matched],
+                                  &h->effort, h->effort_max)) {
+            RARE("the hub pauses while it matches");
+            return false;
+        }
+    }
+    for (;;) {
         if (r->unseen == NULL) {
             struct watch_group *g = watch_dispatch_group(h->dispatch, r->n_groups++);
             if (g == NULL) {
@@ -356,22 +302,25 @@ static bool run_round(struct watch_hub *h)
             r->unseen = g->lists[r->list];
         } else if (h->effort >= h->effort_max) {
             RARE("the hub pauses between two watchers");
-            break;
+            return false;
         } else {
             struct watcher *w = r->unseen;
             r->unseen = w->following;
             if (is_due(r, w)) {
                 offer(h, w);
             }
+            if (w->state == LIVE && is_due(r, w)) {
+                RARE("a round has more for a live watcher than one delivery holds");
+                move(h, w, CATCHING);
+            }
         }
     }
-    return false;
 }
 
 static void end_round(struct watch_hub *h)
 {
     end_dispatch(h);
-    event_batch_unref(&h->round.batch);
+    event_batches_unref(h->batches, h->round.n_batches);
 }
 
 /* --- live
@@ -387,19 +336,34 @@ static void go_on_live(struct watch_hub *h)
     }
 }
 
-void watch_hub_feed(struct watch_hub *h, struct event_batch *b)
+size_t watch_hub_feed(struct watch_hub *h, struct event_batch *const *batches, size_t n)
 {
     ASSERT(!h->dispatching);
-    /* Batches that were under way when the hub was made, or when it was told of a snapshot, are in
-     * its past already. */
-    if (b->revision <= h->revision) {
-        event_batch_unref(&b);
-        return;
+    /* Batches that were under way when the hub was made, skipped a gap or was told of a snapshot
+     * are in its past already. */
+    int64_t from = batches[0]->revision;
+    if (from <= h->revision) {
+        event_batches_unref(batches, 1);
+        return 1;
     }
-    ASSERT(b->revision == h->revision + 1);
-    h->revision = b->revision;
-    begin_round(h, b, LIST_LIVE, b->revision, b->revision + 1);
+    ASSERT(from == h->revision + 1);
+    n = event_batches_in_round(batches, n);
+    h->revision += (int64_t)n;
+    begin_round(h, batches, n, LIST_LIVE, from, h->revision + 1);
     go_on_live(h);
+    return n;
+}
+
+/* This and watch_add both modify `feed`, so one of them comes first. Either the batches are fed, or
+ * watch_add sees the gap, and then also the engine's revision that was published before it. */
+bool watch_hub_needs_feed(struct watch_hub *h)
+{
+    return (atomic_fetch_or(&h->feed, FEED_HAS_GAP) & FEED_NEEDED) != 0;
+}
+
+size_t watch_hub_n_watchers(const struct watch_hub *h)
+{
+    return h->n_watchers;
 }
 
 struct restoring {
@@ -540,7 +504,8 @@ static bool serve_slice(struct watch_hub *h)
     ASSERT(s->next > s->from);
     ASSERT(s->next <= h->revision + 1);
     h->may_wait = s->warmed; /* so a slice is served even if memory cannot hold its values */
-    begin_round(h, event_batch_ref(s->batch), LIST_CATCHING, s->from, s->next);
+    struct event_batch *batch = event_batch_ref(s->batch);
+    begin_round(h, &batch, 1, LIST_CATCHING, s->from, s->next);
     return go_on_catching_up(h);
 }
 
@@ -694,7 +659,12 @@ struct watcher *watch_add(struct watch_hub *h, const struct watch_spec *spec,
                           int64_t *live_revision)
 {
     ASSERT(!spec->bare || spec->owner->deliver_large == NULL);
+    bool has_gap = h->n_watchers++ == 0 && atomic_exchange(&h->feed, FEED_NEEDED) == FEED_HAS_GAP;
     int64_t live = engine_revision(h->engine);
+    if (has_gap) {
+        RARE("a hub skips the revisions that came while it had no watcher");
+        h->revision = live;
+    }
     struct watcher *w = xcalloc(1, sizeof(*w));
     w->group = watch_matcher_group(h->matcher, spec->key, spec->range_end);
     w->group->n_watchers++;

@@ -39,18 +39,22 @@ struct event_batch {
 };
 struct event_batch *event_batch_ref(struct event_batch *b);
 void event_batch_unref(struct event_batch **b);
+void event_batches_unref(struct event_batch *const *batches, size_t n);
+/* How many of the first of these `n` batches of the feed may share a round; at least one. */
+size_t event_batches_in_round(struct event_batch *const *batches, size_t n);
 
 struct watch_hub; /* opaque */
 struct watcher;   /* opaque */
 
 enum watch_filter { WATCH_NO_PUT = 1, WATCH_NO_DELETE = 2 };
 
-/* What a watcher is given at a time: whole revisions, ascending, up to the first that ends behind WATCH_SLICE_BYTES. */
+/* What a watcher is given at a time: whole revisions, ascending, up to the first that ends behind WATCH_SLICE_BYTES. Only a single revision
+ * can have more than twice that. */
 struct watch_delivery {
     const struct slice *events; /* each an encoded `events` field of WatchResponse: tag, length, Event */
     size_t n_events;
     size_t bytes;            /* sum of their lengths */
-    int64_t header_revision; /* for the response header */
+    int64_t header_revision; /* for the response header: of its last event if the watcher is live, else the hub's */
     bool last_of_revision;   /* always true today */
 };
 
@@ -84,7 +88,7 @@ struct watch_spec {
     void *arg;
 };
 
-#define WATCH_SLICE_REVISIONS THRESHOLD(1000u, 8u) /* most revisions in one delivery of history */
+#define WATCH_SLICE_REVISIONS THRESHOLD(1000u, 8u) /* most revisions in one delivery */
 #define WATCH_SLICE_BYTES THRESHOLD(1u << 20, 2048u) /* history read per watch_hub_step */
 #define WATCH_CHANGE_BYTES THRESHOLD(128u, 8u) /* that a change counts for beside its own */
 #define WATCH_WHOLE_BYTES THRESHOLD(2u << 20, 768u) /* of one revision's events for one watcher; more: deliver_large */
@@ -102,8 +106,13 @@ void watcher_range(const struct watcher *w, struct slice *key, struct slice *ran
 /* Room again after deliver said false. */
 void watch_resume(struct watch_hub *h, struct watcher *w);
 
-/* A batch from the feed; revisions arrive in order, each exactly once. Takes the reference. Not while the hub is paused. */
-void watch_hub_feed(struct watch_hub *h, struct event_batch *b);
+/* Batches from the feed; revisions arrive in order, each exactly once. The hub takes the references of as many of the first as share a round,
+ * at least one, and returns their number. A watcher gets their events in one delivery. Not while the hub is paused. */
+size_t watch_hub_feed(struct watch_hub *h, struct event_batch *const *batches, size_t n);
+/* Any thread. Whether the hub needs the batches of the revisions that the engine has just published. If not, they may be left out of the feed:
+ * the hub has no watcher, and its next one makes it skip to the engine's revision. */
+bool watch_hub_needs_feed(struct watch_hub *h);
+size_t watch_hub_n_watchers(const struct watch_hub *h);
 /* The engine's state was replaced by a snapshot (engine_adopt): the feed goes on behind `revision`. Live watchers go back to catching up from where they
  * are; batches at or below `revision` that arrive later are dropped. Not while the hub is paused. */
 void watch_hub_restored(struct watch_hub *h, int64_t revision);

@@ -31,3 +31,30 @@ void event_batch_unref(struct event_batch **b)
     }
     free(x);
 }
+
+void event_batches_unref(struct event_batch *const *batches, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct event_batch *b = batches[i];
+        event_batch_unref(&b);
+    }
+}
+
+/* A round has at most half the bytes of a delivery, which leaves room for previous values. */
+size_t event_batches_in_round(struct event_batch *const *batches, size_t n)
+{
+    size_t bytes = 0;
+    size_t i = 0;
+    for (; n > 1 && i < n && i < WATCH_SLICE_REVISIONS; i++) {
+        const struct event_batch *b = batches[i];
+        for (size_t k = 0; k < b->n && bytes <= WATCH_SLICE_BYTES / 2; k++) {
+            bool is_block = b->changes[k].n_packed > 0; /* its events are far larger than it is */
+            bytes += is_block ? WATCH_SLICE_BYTES : b->changes[k].kv->len + WATCH_CHANGE_BYTES;
+        }
+        if (bytes > WATCH_SLICE_BYTES / 2 || b->revision != batches[0]->revision + (int64_t)i) {
+            break;
+        }
+    }
+    RARE_IF(i > 1, "several revisions share a round");
+    return i > 0 ? i : 1;
+}

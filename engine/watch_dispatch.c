@@ -265,6 +265,7 @@ bool watch_dispatch_match(struct watch_dispatch *d, const struct watch_matcher *
         const struct change *c = &batch->changes[d->n_matched];
         *effort += c->n_packed > 0 ? match_block(d, m, list, c) : match_one(d, m, list, c);
     }
+    d->n_matched = 0;
     return true;
 }
 
@@ -366,14 +367,13 @@ static bool is_too_large(const struct variant *v, size_t first)
                WATCH_WHOLE_BYTES;
 }
 
-/* The events end before revision `large`, whose first one is at `first`. */
-static void end_at_large(struct variant *v, int64_t large, size_t first, bool was_cold)
+/* The events end before `revision`, whose first one is at `first`. */
+static void end_before(struct variant *v, int64_t revision, size_t first, bool was_cold)
 {
     v->bytes = first < v->n ? v->bytes_before[first] : v->bytes;
     v->n = first;
     v->cold = was_cold;
-    v->end = large;
-    v->is_large = true;
+    v->end = revision;
 }
 
 /* Returns the effort. */
@@ -410,12 +410,20 @@ static size_t make_variant(struct watch_dispatch *d, struct variant *v, unsigned
         }
         if (g->n_whole == 0 && is_too_large(v, first)) {
             RARE("the events of one revision are too large to encode");
-            end_at_large(v, revision, first, was_cold);
+            end_before(v, revision, first, was_cold);
+            v->is_large = true;
             break;
         }
         struct slice event = event_of(d, it, form, cold);
         add_event(v, event, revision);
         effort += (form == EVENT_WITH_PREV ? EFFORT_CHANGE : 1) + event.len / EFFORT_BYTES_PER_UNIT;
+        if (first > 0 && v->bytes > 2 * WATCH_SLICE_BYTES) {
+            /* Alone, the revision may just fit into the largest message that a client takes. */
+            RARE("a revision is too large to share a delivery");
+            end_before(v, revision, first, was_cold);
+            v->is_large = false;
+            break;
+        }
     }
     return effort;
 }

@@ -21,7 +21,8 @@ void watch_dispatch_destroy(struct watch_dispatch **d);
 void watch_dispatch_reset(struct watch_dispatch *d); /* forget all; groups lose their hits */
 
 /* Take in the changes of `batch`, and note each for every group of `m` with a watcher on `list`. It
- * returns false when *effort, which it increases, has reached `effort_max`: then call it again. */
+ * returns false when *effort, which it increases, has reached `effort_max`: then call it again.
+ * After true, a batch of later revisions may follow. */
 bool watch_dispatch_match(struct watch_dispatch *d, const struct watch_matcher *m,
                           enum watch_list list, const struct event_batch *batch, size_t *effort,
                           size_t effort_max);

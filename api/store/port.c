@@ -141,12 +141,12 @@ struct changes_item {
 static bool feed_changes(struct held_item *held)
 {
     struct changes_item *changes = CONTAINER_OF(held, struct changes_item, held);
-    for (size_t i = changes->n_fed; i < changes->n; changes->n_fed = ++i) {
+    while (changes->n_fed < changes->n) {
         if (watch_hub_is_paused(held->port->hub)) {
             return false;
         }
-        prefetch(changes->batches[i + 1 < changes->n ? i + 1 : i]);
-        watch_hub_feed(held->port->hub, changes->batches[i]);
+        changes->n_fed += watch_hub_feed(held->port->hub, changes->batches + changes->n_fed,
+                                         changes->n - changes->n_fed);
     }
     pacer_count(&held->port->pacer);
     free(changes);
@@ -156,6 +156,10 @@ static bool feed_changes(struct held_item *held)
 static void on_changed(void *arg, struct event_batch *const *batches, size_t n)
 {
     struct store_port *port = arg;
+    if (!watch_hub_needs_feed(port->hub)) {
+        event_batches_unref(batches, n);
+        return;
+    }
     struct changes_item *changes = xalloc(sizeof(*changes) + n * sizeof(struct event_batch *));
     *changes = (struct changes_item){
         .held = {.item.run = run_or_hold, .port = port, .run = feed_changes}, .n = n};

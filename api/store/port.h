@@ -5,8 +5,9 @@
  *             to the loop, and feeds the changes to the loop's watch hub.
  * Callers     api/etcd, local.c.
  * Thread      the loop's. The member's threads only post to the loop.
- * Invariants  The hub has seen a revision before the write that made it is answered. So while the hub
- *             is paused, the answers to writes wait with the changes; all other answers pass.
+ * Invariants  A hub with watchers has seen a revision before the write that made it is answered. So
+ *             while the hub is paused, the answers to writes wait with the changes; all other
+ *             answers pass. Changes do not wake a loop whose hub has no watcher.
  */
 #ifndef API_STORE_PORT_H
 #define API_STORE_PORT_H

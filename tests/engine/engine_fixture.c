@@ -25,7 +25,7 @@ static void on_changed(void *arg, struct event_batch *batch)
     f->changed_revision = batch->revision;
     f->n_changes += (size_t)sub;
     if (f->hub != NULL) {
-        watch_hub_feed(f->hub, event_batch_ref(batch));
+        (void)watch_hub_feed(f->hub, &(struct event_batch *){event_batch_ref(batch)}, 1);
     }
     event_batch_unref(&batch);
 }

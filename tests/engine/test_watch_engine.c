@@ -39,6 +39,10 @@ static uint64_t next_random(uint64_t *s)
 static void on_changed(void *arg, struct event_batch *batch)
 {
     struct world *w = arg;
+    if (!watch_hub_needs_feed(w->hub)) {
+        event_batch_unref(&batch);
+        return;
+    }
     assert_true(w->n_inbox < ARRAY_LEN(w->inbox));
     w->inbox[w->n_inbox++] = batch;
 }
@@ -66,8 +70,8 @@ static const struct engine_events events = {on_changed, on_stored, on_compacted,
 
 static void feed(struct world *w)
 {
-    for (size_t i = 0; i < w->n_inbox; i++) {
-        watch_hub_feed(w->hub, w->inbox[i]);
+    for (size_t i = 0; i < w->n_inbox;) {
+        i += watch_hub_feed(w->hub, w->inbox + i, w->n_inbox - i);
     }
     w->n_inbox = 0;
 }
@@ -310,11 +314,87 @@ static void compaction_leaves_history_from_there_on(void **state)
     free(ends_at);
 }
 
+static void put_bytes(struct world *w, uint64_t key, size_t value_bytes)
+{
+    char text[8];
+    Etcdserverpb__InternalRaftRequest all = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = key_of(key, text);
+    put.value = (ProtobufCBinaryData){value_bytes, xcalloc(1, value_bytes)};
+    all.put = &put;
+    apply(w, &all);
+    free(put.value.data);
+}
+
+static void rounds_join_small_revisions(void **state)
+{
+    struct world *w = *state;
+    struct heard live = {0};
+    struct watcher *all = add_kind(w, 2, 2, &live);
+    for (uint64_t key = 0; key < 7; key++) {
+        put_bytes(w, key, key == 4 ? WATCH_SLICE_BYTES : 1);
+    }
+    feed(w);
+    assert_int_equal(live.n_deliveries, 3);
+    assert_true(watcher_synced(w->hub, all));
+    assert_history(w, 2, 2, &live, 0);
+    heard_deinit(&live);
+}
+
+/* Only previous values can make a round too large for one delivery. */
+static void rounds_that_are_cut_short_lose_nothing(void **state)
+{
+    struct world *w = *state;
+    struct heard live = {0};
+    struct watcher *all = add_kind(w, 1, 2, &live);
+    for (uint64_t key = 0; key < 4; key++) {
+        put_bytes(w, key, key % 2 == 0 ? WATCH_SLICE_BYTES * 9 / 10 : WATCH_SLICE_BYTES * 3 / 2);
+    }
+    feed(w);
+    for (uint64_t key = 0; key < 4; key++) {
+        put_bytes(w, key, 1);
+    }
+    feed(w);
+    assert_false(watcher_synced(w->hub, all));
+    catch_up(w);
+    assert_true(watcher_synced(w->hub, all));
+    for (size_t i = 1; i < live.n_deliveries; i++) {
+        assert_true(live.ends[i] - live.ends[i - 1] <= 2 * (size_t)WATCH_SLICE_BYTES);
+    }
+    assert_history(w, 1, 2, &live, 0);
+    heard_deinit(&live);
+}
+
+static void rounds_are_left_out_while_nobody_watches(void **state)
+{
+    struct world *w = *state;
+    for (int i = 0; i < 2; i++) {
+        struct heard heard = {0};
+        put_bytes(w, 0, 1);
+        put_bytes(w, 1, 1);
+        assert_int_equal(w->n_inbox, 0);
+        int64_t from = engine_revision(w->e);
+        struct watcher *all = add_kind(w, 2, from, &heard);
+        assert_int_equal(watch_hub_n_watchers(w->hub), 1);
+        catch_up(w);
+        put_bytes(w, 2, 1);
+        feed(w);
+        assert_int_equal(heard.n_deliveries, 2);
+        assert_history(w, 2, from, &heard, 0);
+        watch_remove(w->hub, &all);
+        heard_deinit(&heard);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(history_repeats_the_live_feed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(compaction_leaves_history_from_there_on, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rounds_join_small_revisions, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rounds_that_are_cut_short_lose_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rounds_are_left_out_while_nobody_watches, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

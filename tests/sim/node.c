@@ -51,9 +51,7 @@ void node_wake(struct node *n)
 
 static void drop_batches(struct node *n)
 {
-    for (size_t i = 0; i < n->n_batches; i++) {
-        event_batch_unref(&n->batches[i]);
-    }
+    event_batches_unref(n->batches, n->n_batches);
     n->n_batches = 0;
     n->was_restored = false;
 }
@@ -66,7 +64,7 @@ void node_feed_hub(struct node *n)
     }
     size_t n_fed = 0;
     while (n_fed < n->n_batches && !watch_hub_is_paused(n->hub)) {
-        watch_hub_feed(n->hub, n->batches[n_fed++]);
+        n_fed += watch_hub_feed(n->hub, n->batches + n_fed, n->n_batches - n_fed);
     }
     n->n_batches -= n_fed;
     if (n_fed > 0) {
@@ -153,6 +151,10 @@ static void on_answered(void *arg, struct member_op *first, struct member_op *la
 static void on_changed(void *arg, struct event_batch *const *batches, size_t count)
 {
     struct node *n = arg;
+    if (n->hub != NULL && !watch_hub_needs_feed(n->hub)) {
+        event_batches_unref(batches, count);
+        return;
+    }
     if (n->n_batches + count > n->cap_batches) {
         n->cap_batches = 2 * n->cap_batches + count;
         n->batches = xrealloc(n->batches, n->cap_batches * sizeof(*n->batches));

@@ -23,13 +23,13 @@ class BesideWrites(ServerCase):
     flags = ["--io-loops=4", "--unsafe-no-fsync"]
 
     def test_the_first_watch_of_a_loop_is_told_its_progress(self):
-        """A loop without watchers takes frequent changes in batches, so it is usually behind."""
+        """A loop without watchers hears of no changes, so it is behind."""
         load = self.enterContext(subprocess.Popen(
             [f"{PINTLE}-bench", "paced", "--rate=2000", "--seconds=600",
              f"--endpoint={self.server.endpoint}"], stderr=subprocess.DEVNULL))
         self.addCleanup(load.kill)
         for _ in range(40):
-            time.sleep(0.02)  # the loops begin to hold changes again
+            time.sleep(0.02)  # the loops fall behind again
             with Connection(self.server.port) as connection:
                 stream = connection.open("/etcdserverpb.Watch/Watch")
                 connection.data(stream, message(CREATE) + message(PROGRESS), end=False)

@@ -6,6 +6,7 @@
 #include "watch_model.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -45,6 +46,7 @@ struct fixture {
     bool working;
     size_t n_works;
     int64_t fed;
+    bool is_feeding;
     uint64_t rng;
     unsigned chaos; /* of 100 deliveries, how many are refused or do mischief */
     struct client clients[N_WATCHERS];
@@ -155,7 +157,7 @@ static bool on_deliver(void *arg, struct watcher *w, const struct watch_delivery
     assert_false(c->dead);
     assert_true(d->n_events > 0);
     assert_true(d->last_of_revision);
-    assert_int_equal(d->header_revision, f->fed);
+    assert_true(d->header_revision <= f->fed);
     if (c->refuse) {
         c->full = true;
         return false;
@@ -185,6 +187,7 @@ static bool on_deliver(void *arg, struct watcher *w, const struct watch_delivery
         c->at_sub++;
     }
     assert_int_equal(bytes, d->bytes);
+    assert_int_equal(d->header_revision, f->is_feeding ? last : f->fed);
     assert_true(n_revisions <= WATCH_SLICE_REVISIONS);
     const struct change *after = expected(c, f->fed);
     assert_true(after == NULL || after->rev.main > last);
@@ -268,13 +271,27 @@ static void remove_client(struct client *c)
     }
 }
 
+/* One round with up to `n_max` revisions. */
+static void feed_round(struct fixture *f, size_t n_max)
+{
+    if (f->fed == f->e->live) {
+        return;
+    }
+    struct event_batch *const *batches = &f->e->batches[f->fed + 1];
+    size_t n = event_batches_in_round(batches, MIN(n_max, (size_t)(f->e->live - f->fed)));
+    for (size_t i = 0; i < n; i++) {
+        (void)event_batch_ref(batches[i]);
+    }
+    f->fed += (int64_t)n;
+    f->is_feeding = true;
+    assert_int_equal(watch_hub_feed(f->hub, batches, n), n);
+    f->is_feeding = false;
+    assert_int_equal(watch_hub_revision(f->hub), f->fed);
+}
+
 static void feed_one(struct fixture *f)
 {
-    if (f->fed < f->e->live) {
-        f->fed++;
-        watch_hub_feed(f->hub, event_batch_ref(f->e->batches[f->fed]));
-        assert_int_equal(watch_hub_revision(f->hub), f->fed);
-    }
+    feed_round(f, 1);
 }
 
 static void feed_all(struct fixture *f)
@@ -400,7 +417,7 @@ static void restore(struct fixture *f, unsigned n)
     watch_hub_restored(f->hub, f->e->live);
     assert_int_equal(watch_hub_revision(f->hub), f->fed);
     for (int64_t r = from + 1; r <= f->fed && r <= from + 3; r++) {
-        watch_hub_feed(f->hub, event_batch_ref(f->e->batches[r]));
+        (void)watch_hub_feed(f->hub, &(struct event_batch *){event_batch_ref(f->e->batches[r])}, 1);
     }
     assert_int_equal(watch_hub_revision(f->hub), f->fed);
 }
@@ -419,6 +436,8 @@ static void random_step(struct fixture *f)
         model_write(f->e, &f->rng, 6);
         break;
     case 3:
+        feed_round(f, 8);
+        break;
     case 4:
     case 5:
         feed_one(f);
@@ -685,7 +704,7 @@ static void batches_from_before_the_hub_are_ignored(void **state)
     f->hub = watch_hub_create(f->e, f->metrics);
     f->fed = f->e->live;
     struct client *c = client_on_all(f, 0, 3);
-    watch_hub_feed(f->hub, event_batch_ref(f->e->batches[3]));
+    (void)watch_hub_feed(f->hub, &(struct event_batch *){event_batch_ref(f->e->batches[3])}, 1);
     assert_int_equal(watch_hub_revision(f->hub), f->e->live);
     assert_all_arrives(f);
     assert_true(c->n_events >= 3);
