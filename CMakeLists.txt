@@ -107,6 +107,14 @@ pintle_program(pintlectl      DIR tools/pintlectl
   DEPS pintle_proto pintle_srv pintle_client pintle_cli pintle_migrate pintle_member_settings pintle_utl
        pintle_diagnosis pintle_metrics_page pintle_host_record
        pintle_http pintle_fetch pintle_raft_member pintle_changes pintle_report pintle_tls_curl PkgConfig::CRYPTO PkgConfig::CURL m)
+# See tools/pintlectl/lazy_curl.c. A static library has no SONAME.
+execute_process(COMMAND ${CMAKE_OBJDUMP} -p ${pkgcfg_lib_CURL_curl} OUTPUT_VARIABLE curl_headers ERROR_QUIET)
+if(curl_headers MATCHES "SONAME +([^ \n]+)")
+  set_source_files_properties(tools/pintlectl/lazy_curl.c PROPERTIES COMPILE_DEFINITIONS CURL_SONAME="${CMAKE_MATCH_1}")
+  # libcrypto looks up thousands of its own symbols at the start, so the loader should search it first.
+  target_link_options(pintlectl PRIVATE LINKER:--no-as-needed ${CRYPTO_LINK_LIBRARIES} LINKER:--as-needed)
+  target_link_libraries(pintlectl PRIVATE ${CMAKE_DL_LIBS})
+endif()
 set(page_folder ${PROJECT_SOURCE_DIR}/tools/pintlectl/page)
 set(page_source ${PROJECT_BINARY_DIR}/generated/dashboard_files.c)
 file(GLOB page_files CONFIGURE_DEPENDS ${page_folder}/*)

@@ -194,6 +194,14 @@ class LocalMember(Case):
                 self.assertEqual("status-1.json" in report.files, has_status)
 
 
+class Start(unittest.TestCase):
+    def test_libcurl_is_not_loaded_with_the_program(self):
+        """If it is, tools/pintlectl/lazy_curl.c lacks a function that the program calls."""
+        libraries = subprocess.check_output(["ldd", f"{BINARY_DIR}/bin/pintlectl"], text=True)
+        self.assertIn("libssl", libraries)
+        self.assertNotIn("libcurl", libraries)
+
+
 class Help(Case):
     def test_the_example_of_txn_works(self):
         member, = self.found("a")
