@@ -73,6 +73,10 @@ struct client_tls {
     enum tls_version min, max;
     const char *ciphers; /* of TLS 1.2, from tls_ciphers (api/http/tls.h); NULL: the usual */
     const char *crl_file; /* revoked certificates of servers; NULL: none */
+    /* A context that tls_context_create has made of the fields above, or NULL. Connects use it instead of the files until
+     * `context_until_ms` of the real clock. Later ones notice files that were renewed. */
+    SSL_CTX *context;
+    uint64_t context_until_ms;
 };
 
 /* What becomes of HTTPS_PROXY and NO_PROXY. Go's gRPC clients follow them with and without TLS, but never for loopback or a unix socket. */

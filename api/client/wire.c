@@ -156,8 +156,9 @@ enum err client_wire_secure(struct client *c, const struct client_tls *t, const 
         return err_set(ec, ERR_INVALID, "KeyFile and CertFile must both be present[key: %s, cert: %s]", t->key_file != NULL ? t->key_file : "",
                        t->cert_file != NULL ? t->cert_file : "");
     }
-    SSL_CTX *ctx = NULL;
-    enum err e = tls_context_create(&rules, &ctx, ec);
+    bool is_shared = t->context != NULL && t->crl_file == NULL && clock_now_ms(clock_real()) < t->context_until_ms;
+    SSL_CTX *ctx = is_shared && SSL_CTX_up_ref(t->context) == 1 ? t->context : NULL;
+    enum err e = ctx != NULL ? OK : tls_context_create(&rules, &ctx, ec);
     struct tls_file revoked = {0};
     if (e == OK && t->crl_file != NULL) {
         e = tls_file_load("revocation list", t->crl_file, TLS_FILE_REVOCATIONS, &revoked, ec);
@@ -166,9 +167,11 @@ enum err client_wire_secure(struct client *c, const struct client_tls *t, const 
         SSL_CTX_free(ctx);
         return e;
     }
-    SSL_CTX_set_verify(ctx, t->insecure_skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_cert_verify_callback(ctx, tls_expect_verify, t->crl_file != NULL ? &revoked : NULL);
+    if (t->crl_file != NULL) {
+        SSL_CTX_set_cert_verify_callback(ctx, tls_expect_verify, &revoked);
+    }
     attach(c, ctx);
+    SSL_set_verify(c->ssl, t->insecure_skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     SSL_CTX_free(ctx); /* the connection has its own hold of it */
     ASSERT(SSL_set_alpn_protos(c->ssl, h2, sizeof(h2)) == 0);
     const char *name = t->server_name != NULL ? t->server_name : host;

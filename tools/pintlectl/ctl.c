@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "api/srv/srv.h"
+#include "base/clock.h"
 #include "base/files.h"
 #include "base/key_prefix.h"
 #include "base/log.h"
@@ -128,8 +129,11 @@ static void set_tls_flags(struct ctl *ctl)
     t->insecure_skip_verify = flag_yes(&ctl->flags, OPT_INSECURE_SKIP_TLS_VERIFY);
 }
 
+/* Connections that begin within this time share the context with which the files were checked. */
+#define TLS_CONTEXT_MS 1000u
+
 /* What makes endpoints without a scheme use TLS; its files have to be usable in any case. */
-void ctl_check_tls(struct client_options *o, bool insecure_transport)
+SSL_CTX *ctl_check_tls(struct client_options *o, bool insecure_transport)
 {
     const struct client_tls *t = &o->tls;
     bool any = t->cert_file != NULL || t->key_file != NULL || t->ca_file != NULL;
@@ -137,21 +141,23 @@ void ctl_check_tls(struct client_options *o, bool insecure_transport)
         ctl_fail(EXIT_BAD_ARGS, "KeyFile and CertFile must both be present[key: %s, cert: %s]",
                  t->key_file == NULL ? "" : t->key_file, t->cert_file == NULL ? "" : t->cert_file);
     }
+    o->tls.context = NULL; /* one that was copied with `o` may be of other files */
+    SSL_CTX *trial = NULL;
     if (any) {
-        SSL_CTX *trial = NULL;
         struct err_ctx ec = {{0}};
         const struct tls_context_config c = {.cert_file = t->cert_file,
                                              .key_file = t->key_file,
                                              .trust = true,
                                              .ca_file = t->ca_file,
                                              .min = t->min,
-                                             .max = t->max};
+                                             .max = t->max,
+                                             .ciphers = t->ciphers};
         if (tls_context_create(&c, &trial, &ec) != OK) {
             ctl_fail(EXIT_BAD_ARGS, "%s", ec.text);
         }
-        SSL_CTX_free(trial);
     }
     o->secure = any || !insecure_transport || t->insecure_skip_verify;
+    return trial;
 }
 
 void ctl_split_user(struct ctl *ctl, const char *user, const char *password, const char *prompt,
@@ -299,8 +305,15 @@ void ctl_configure(struct ctl *ctl)
      * are asked when the domain has none. */
     bool secure_discovery = !flag_yes(&ctl->flags, OPT_INSECURE_DISCOVERY) &&
                             *flag_text(&ctl->flags, OPT_DISCOVERY_SRV) != '\0';
-    ctl_check_tls(&ctl->options.client,
-                  flag_yes(&ctl->flags, OPT_INSECURE_TRANSPORT) && !secure_discovery);
+    struct client_options *client = &ctl->options.client;
+    SSL_CTX *context =
+        ctl_check_tls(client, flag_yes(&ctl->flags, OPT_INSECURE_TRANSPORT) && !secure_discovery);
+    if (ctl->tls_context != NULL || client->tls.insecure_skip_verify) {
+        SSL_CTX_free(context);
+        return;
+    }
+    client->tls.context = ctl->tls_context = context;
+    client->tls.context_until_ms = clock_now_ms(clock_real()) + TLS_CONTEXT_MS;
 }
 
 struct conn *ctl_open(const struct conn_options *o)

@@ -40,6 +40,7 @@ struct ctl {
     bool value_only;             /* simple: no keys */
     struct conn_options options; /* from ctl_configure on */
     struct conn *conn;           /* owned; from ctl_connect on */
+    SSL_CTX *tls_context;        /* owned; of `options` */
     bool environment_applied;
     struct local_host host; /* from ctl_configure on, unless flags say how to log in */
     bool uses_host;         /* the endpoints are those of `host`, because none was given */
@@ -62,8 +63,9 @@ struct conn *ctl_open(const struct conn_options *o);
 /* User and password from their flags, asking for a password that is missing. */
 void ctl_split_user(struct ctl *ctl, const char *user, const char *password, const char *prompt,
                     struct conn_options *o);
-/* The files are usable; what makes endpoints without a scheme use TLS. */
-void ctl_check_tls(struct client_options *o, bool insecure_transport);
+/* The files are usable; what makes endpoints without a scheme use TLS. Returns the context that was made of the files, for the
+ * caller to free, or NULL. */
+SSL_CTX *ctl_check_tls(struct client_options *o, bool insecure_transport);
 /* When a command that begins now has to be over. */
 deadline_ns ctl_deadline(const struct ctl *ctl);
 

@@ -72,6 +72,7 @@ struct dialer *dialer_create(const struct conn_options *o)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         *texts[i] = *texts[i] != NULL ? str_copy(a, *texts[i]) : NULL;
     }
+    ASSERT(tls->context == NULL || SSL_CTX_up_ref(tls->context) == 1);
     for (size_t i = 0; i < d->n; i++) {
         char *target = conn_target(o->endpoints[0], o->endpoints[i], o->client.secure);
         d->attempts[i] = (struct attempt){.dialer = d, .target = str_copy(a, target)};
@@ -87,6 +88,7 @@ static void unlock_and_unref(struct dialer *d)
     if (is_last) {
         struct arena *a = d->arena;
         file_close(d->wake_fd);
+        SSL_CTX_free(d->options.tls.context);
         arena_destroy(&a);
     }
 }

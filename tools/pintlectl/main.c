@@ -170,6 +170,7 @@ int main(int argc, char **argv)
     }
     int code = run(&ctl, words, n);
     conn_close(&ctl.conn);
+    SSL_CTX_free(ctl.tls_context);
     arena_destroy(&ctl.arena);
     return fflush(stdout) == 0 ? code : EXIT_ERROR;
 }

@@ -43,7 +43,7 @@ static struct conn *open_destination(struct ctl *ctl)
     o.client.tls.ca_file = text_or_null(ctl, OPT_DEST_CACERT);
     o.client.tls.cert_file = text_or_null(ctl, OPT_DEST_CERT);
     o.client.tls.key_file = text_or_null(ctl, OPT_DEST_KEY);
-    ctl_check_tls(&o.client, flag_yes(&ctl->flags, OPT_DEST_INSECURE_TRANSPORT));
+    SSL_CTX_free(ctl_check_tls(&o.client, flag_yes(&ctl->flags, OPT_DEST_INSECURE_TRANSPORT)));
     ctl_split_user(ctl, flag_text(&ctl->flags, OPT_DEST_USER),
                    flag_text(&ctl->flags, OPT_DEST_PASSWORD), "Destination Password: ", &o);
     return ctl_open(&o);
