@@ -258,28 +258,58 @@ struct range_stream {
     size_t kvs_per_chunk;
     struct bytes chunk; /* the next message, held back until it is known whether it is the last */
     bool any;
+    /* A large message is not copied to the call's queue. The call pulls it from `front` and `other`, and releases `source` before it ends.
+     * Between two such messages, `other` takes the chunk after `chunk`. */
+    struct grpc_source source;
+    bool is_pulled;
+    uint8_t front[1 + WIRE_VARINT_MAX + REPLY_HEADER_MAX];
+    size_t front_len, n_pulled;
+    struct bytes other;
     uint64_t auth_revision; /* that the stream was permitted at; 0: authentication was off */
 };
 
-/* One RangeStreamResponse: field 1 is a RangeResponse. Only the last one has header, more and count. */
+static size_t stream_pull(struct grpc_source *source, uint8_t *dst, size_t room)
+{
+    struct range_stream *s = CONTAINER_OF(source, struct range_stream, source);
+    bool in_front = s->n_pulled < s->front_len;
+    size_t n = in_front ? MIN(room, s->front_len - s->n_pulled) : room;
+    memcpy(dst, in_front ? s->front + s->n_pulled : s->other.data + (s->n_pulled - s->front_len), n);
+    s->n_pulled += n;
+    return n;
+}
+
+static void stream_release(struct grpc_source *source)
+{
+    CONTAINER_OF(source, struct range_stream, source)->is_pulled = false;
+}
+
+/* One RangeStreamResponse with the pairs in `other`: field 1 is a RangeResponse. Only the last one has header, more and count. */
 static void stream_send(struct grpc_call *c, struct range_stream *s, bool last)
 {
     uint8_t head[REPLY_HEADER_MAX];
     uint8_t tail[RANGE_TAIL_MAX];
-    uint8_t outer[1 + WIRE_VARINT_MAX];
     size_t head_len = last ? reply_header(server_of(c), s->info.header_revision, head) : 0;
-    size_t tail_len = last ? range_tail(&s->info, tail) : 0;
-    uint8_t *p = wire_put_tag(outer, 1, WIRE_LEN);
-    p = wire_put_varint(p, head_len + s->chunk.len + tail_len);
-    struct slice pieces[] = {{outer, (size_t)(p - outer)}, {head, head_len}, bytes_slice(&s->chunk), {tail, tail_len}};
-    grpc_send(c, pieces, ARRAY_LEN(pieces));
-    bytes_reset(&s->chunk);
+    bytes_add(&s->other, tail, last ? range_tail(&s->info, tail) : 0);
+    uint8_t *p = wire_put_varint(wire_put_tag(s->front, 1, WIRE_LEN), head_len + s->other.len);
+    memcpy(p, head, head_len);
+    s->front_len = (size_t)(p - s->front) + head_len;
+    if (s->other.len <= GRPC_COPY_MAX) {
+        const struct slice pieces[] = {{s->front, s->front_len}, bytes_slice(&s->other)};
+        grpc_send(c, pieces, ARRAY_LEN(pieces));
+        return;
+    }
+    s->source = (struct grpc_source){.pull = stream_pull, .release = stream_release};
+    s->is_pulled = true;
+    s->n_pulled = 0;
+    grpc_send_source(c, s->front_len + s->other.len, &s->source);
 }
 
 static void stream_free(struct range_stream *s)
 {
+    ASSERT(!s->is_pulled);
     engine_range_close(&s->read);
     bytes_deinit(&s->chunk);
+    bytes_deinit(&s->other);
     free(s);
 }
 
@@ -308,23 +338,23 @@ static void stream_filled(void *arg, enum err e)
 
 static void stream_charge(struct grpc_call *c, const struct range_stream *s)
 {
-    grpc_call_set_held_bytes(c, s->chunk.cap + engine_range_held_bytes(s->read));
+    grpc_call_set_held_bytes(c, s->chunk.cap + s->other.len + engine_range_held_bytes(s->read));
 }
 
 static void stream_go_on(struct grpc_call *c)
 {
     struct range_stream *s = *grpc_call_state(c);
-    struct bytes next = {0};
     for (;;) {
         size_t queue_max = MIN(STREAM_QUEUE_BYTES, grpc_call_queue_bytes_max(c));
         stream_charge(c, s);
-        if (grpc_call_queued_bytes(c) > queue_max) {
+        if (s->is_pulled || grpc_call_queued_bytes(c) > queue_max) {
             (void)grpc_call_reserve(c, 0);
-            grpc_call_on_drain(c, queue_max / 2, stream_go_on);
+            grpc_call_on_drain(c, s->is_pulled ? 0 : queue_max / 2, stream_go_on);
             break;
         }
         size_t n = 0;
-        enum err e = engine_range_chunk(s->read, s->kvs_per_chunk, STREAM_CHUNK_BYTES, &next, &n);
+        bytes_reset(&s->other);
+        enum err e = engine_range_chunk(s->read, s->kvs_per_chunk, STREAM_CHUNK_BYTES, &s->other, &n);
         if (e == ERR_BUSY && n == 0) {
             s->filling = true;
             cold_work(c, stream_fill, stream_filled, s);
@@ -339,8 +369,12 @@ static void stream_go_on(struct grpc_call *c)
             status_finish(c, e);
             break;
         }
+        struct bytes next = s->other;
+        s->other = s->chunk;
+        s->chunk = next;
         if (n == 0) {
             stream_send(c, s, true);
+            stream_charge(c, s);
             grpc_finish(c, GRPC_OK, NULL);
             break;
         }
@@ -348,13 +382,8 @@ static void stream_go_on(struct grpc_call *c)
             stream_send(c, s, false);
         }
         s->any = true;
-        struct bytes held = s->chunk;
-        s->chunk = next;
-        next = held;
-        bytes_reset(&next);
         s->kvs_per_chunk = s->kvs_per_chunk < (1u << 20) ? 2 * s->kvs_per_chunk : s->kvs_per_chunk;
     }
-    bytes_deinit(&next);
 }
 
 static void stream_ended(struct grpc_call *c)
