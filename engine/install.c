@@ -33,6 +33,7 @@ struct copier {
     size_t n_bytes;                       /* in the transaction */
     bool in_txn;
     bool compresses;
+    bool is_stream; /* of pairs; unlike a bbolt file, it may have compressed records */
     uint64_t index, term;
     bool has_conf;
 };
@@ -91,6 +92,9 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
     bool tombstone;
     if (record_key_decode(key, &rev, &tombstone) != OK) {
         return err_set(ec, ERR_CORRUPT, "a key of %zu bytes that is no revision", key.len);
+    }
+    if (c->is_stream && record_is_compressed(value)) {
+        return record_append_received(c->to, key, value, c->compresses, ec);
     }
     uint64_t checksum = 0;
     return record_append(c->to, key, value, c->compresses, &checksum, ec);
@@ -321,6 +325,7 @@ enum err staged_begin(const struct store_place *place, bool compresses, struct s
 
 enum err staged_write(struct staged *s, struct slice piece, struct err_ctx *ec)
 {
+    s->copier.is_stream = true;
     enum err e = begin(&s->copier, ec);
     if (e == OK) {
         e = pairs_read(&s->stream, piece, copy_pair, &s->copier, ec);

@@ -51,6 +51,7 @@ struct walk {
 struct pairs_writer {
     const struct backend_ops *ops;
     struct backend_read *read;
+    enum record_form form;
     struct walk first;
     struct walk second; /* repeats pairs after a seek, until it reaches the first walk's offset */
     uint64_t sum;
@@ -58,9 +59,12 @@ struct pairs_writer {
     uint64_t next_point_offset;
 };
 
-struct pairs_writer *pairs_writer_create(const struct backend_ops *ops, struct backend_read *read)
+struct pairs_writer *pairs_writer_create(const struct backend_ops *ops, struct backend_read *read,
+                                         enum record_form form)
 {
+    ASSERT(form != FORM_COMPRESSED);
     struct pairs_writer *w = xcalloc(1, sizeof(*w));
+    w->form = form;
     w->ops = ops;
     w->read = read;
     w->second.at.offset = UINT64_MAX;
@@ -76,6 +80,17 @@ void pairs_writer_destroy(struct pairs_writer **w)
         free(*w);
         *w = NULL;
     }
+}
+
+/* Verify the stored record *value, and replace it by the bytes that the stream has for it. */
+static enum err read_record(const struct pairs_writer *w, struct slice key, struct slice *value,
+                            struct buf **hold)
+{
+    if (w->form == FORM_UNCHANGED && record_is_compressed(*value)) {
+        RARE("a compressed record is sent as it is stored");
+        return record_check(key, *value, &(struct slice){0});
+    }
+    return record_read(key, value, hold);
 }
 
 /* Get the walk's next pair, moving on to the next bucket if necessary. Returns ERR_END after the
@@ -95,7 +110,7 @@ static enum err next_pair(const struct pairs_writer *w, struct walk *walk, struc
             walk->at.key = (struct slice){0};
         }
         e = e == OK ? w->ops->cursor_next(walk->cursor, key, value) : e;
-        if (e == OK && b == BUCKET_KEY && record_read(*key, value, hold) != OK) {
+        if (e == OK && b == BUCKET_KEY && read_record(w, *key, value, hold) != OK) {
             return err_set(ec, ERR_CORRUPT, "bucket key: checksum mismatch");
         }
         if (e != ERR_END) {

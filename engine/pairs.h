@@ -7,9 +7,10 @@
  * Thread      one at a time for each writer or reader.
  * Format      Each pair is its enum bucket (1 byte), the lengths of key (2) and value (4), the key and
  *             the value. Numbers are big-endian. Pairs ascend by bucket and key. A record's value is
- *             its plain KeyValue. The last frame has the bucket 255, no key, and the checksum (8) as
- *             its value. The checksum begins at 0, and each pair replaces it by the hash64 of 16
- *             bytes: the checksum so far, and the hash64 of the pair's frame.
+ *             its plain KeyValue, or a whole compressed record (stored_record.h). The last frame has
+ *             the bucket 255, no key, and the checksum (8) as its value. The checksum begins at 0,
+ *             and each pair replaces it by the hash64 of 16 bytes: the checksum so far, and the
+ *             hash64 of the pair's frame.
  */
 #ifndef ENGINE_PAIRS_H
 #define ENGINE_PAIRS_H
@@ -19,8 +20,11 @@
 
 struct pairs_writer;
 
-/* Create a writer for the commit that `read` sees. It borrows `read` until it is destroyed. */
-struct pairs_writer *pairs_writer_create(const struct backend_ops *ops, struct backend_read *read);
+/* Create a writer for the commit that `read` sees. It borrows `read` until it is destroyed.
+ * With FORM_UNCHANGED it writes compressed records as they are stored, and with FORM_PLAIN it
+ * decompresses them. */
+struct pairs_writer *pairs_writer_create(const struct backend_ops *ops, struct backend_read *read,
+                                         enum record_form form);
 void pairs_writer_destroy(struct pairs_writer **w);
 /* Append the next frame to `out`. *ended says whether it was the last one. Records are verified.
  * Errors: ERR_CORRUPT, ERR_IO. After an error the writer can only be destroyed. */

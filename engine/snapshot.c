@@ -270,7 +270,7 @@ static enum err describe(struct engine_snapshot *s, struct snapshot_info *info, 
     return e == OK ? get_conf(s, &info->conf, ec) : e;
 }
 
-static enum err open_as(struct engine *e, bool as_pairs, struct effort *effort,
+static enum err open_as(struct engine *e, bool as_pairs, enum record_form form, struct effort *effort,
                         struct engine_snapshot **out, struct snapshot_info *info,
                         struct err_ctx *ec)
 {
@@ -290,8 +290,9 @@ static enum err open_as(struct engine *e, bool as_pairs, struct effort *effort,
     s->history = e->history;
     unlock(e);
     if (err == OK && as_pairs) {
-        s->pairs = pairs_writer_create(store_read_ops(&s->read), s->read.read);
-        found.bytes = (uint64_t)backend_plain_bytes(engine_backend_stats(e));
+        s->pairs = pairs_writer_create(store_read_ops(&s->read), s->read.read, form);
+        const struct backend_stats store = engine_backend_stats(e);
+        found.bytes = (uint64_t)(form == FORM_PLAIN ? backend_plain_bytes(store) : store.in_use_bytes);
     } else if (err == OK) {
         err = measure(s, effort, &found, ec);
     }
@@ -310,20 +311,20 @@ static enum err open_as(struct engine *e, bool as_pairs, struct effort *effort,
 enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
                               struct snapshot_info *info, struct err_ctx *ec)
 {
-    return open_as(e, false, NULL, out, info, ec);
+    return open_as(e, false, FORM_PLAIN, NULL, out, info, ec);
 }
 
 enum err engine_snapshot_open_paced(struct engine *e, struct effort *effort,
                                     struct engine_snapshot **out, struct snapshot_info *info,
                                     struct err_ctx *ec)
 {
-    return open_as(e, false, effort, out, info, ec);
+    return open_as(e, false, FORM_PLAIN, effort, out, info, ec);
 }
 
-enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out,
+enum err engine_snapshot_open_pairs(struct engine *e, enum record_form form, struct engine_snapshot **out,
                                     struct snapshot_info *info, struct err_ctx *ec)
 {
-    return open_as(e, true, NULL, out, info, ec);
+    return open_as(e, true, form, NULL, out, info, ec);
 }
 
 enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t room, size_t *n,

@@ -11,8 +11,9 @@
 #include "engine/engine.h"
 
 /* As engine_snapshot_open, but the bytes are a stream of pairs (pairs.h). Opening does not walk the
- * store, so info->bytes is only an estimate: its plain size. */
-MUST_CHECK enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out,
+ * store, so info->bytes is only an estimate. `form` is FORM_PLAIN or FORM_UNCHANGED. */
+MUST_CHECK enum err engine_snapshot_open_pairs(struct engine *e, enum record_form form,
+                                               struct engine_snapshot **out,
                                                struct snapshot_info *info, struct err_ctx *ec);
 /* Rewind the snapshot, so that the next read begins at or before byte `offset`, and return that
  * position. The reads then give the same bytes as before. A bbolt file always begins again at 0,

@@ -150,7 +150,10 @@ static bool comes_back(struct slice record_key, struct slice body)
     return e == OK;
 }
 
-struct buf *record_compress(struct slice record_key, struct slice kv, uint64_t checksum)
+/* As record_compress. *final_checksum is computed before the record is decompressed again, so bytes
+ * that match it are known to decompress, even if memory was corrupted in between. */
+static struct buf *compress(struct slice record_key, struct slice kv, uint64_t checksum,
+                            uint64_t *final_checksum)
 {
     struct kv_view view;
     if (kv.len < COMPRESS_BYTES_MIN || kv.len >= COMPRESS_BYTES_MAX || kv_decode(kv, &view) != OK ||
@@ -161,11 +164,19 @@ struct buf *record_compress(struct slice record_key, struct slice kv, uint64_t c
     view.value = slice_of(frame, compress_value(view.value, frame, view.value.len));
     struct buf *body = view.value.len > 0 ? encode_compressed(&view, kv.len, checksum) : NULL;
     free(frame);
-    if (body != NULL &&
-        (!gains_enough(kv.len, body->len) || !comes_back(record_key, buf_slice(body)))) {
+    if (body == NULL) {
+        return NULL;
+    }
+    *final_checksum = record_sum(record_key, buf_slice(body));
+    if (!gains_enough(kv.len, body->len) || !comes_back(record_key, buf_slice(body))) {
         buf_unref(&body);
     }
     return body;
+}
+
+struct buf *record_compress(struct slice record_key, struct slice kv, uint64_t checksum)
+{
+    return compress(record_key, kv, checksum, &(uint64_t){0});
 }
 
 static enum err append(struct backend *b, struct slice record_key, struct slice body,
@@ -183,14 +194,33 @@ enum err record_append(struct backend *b, struct slice record_key, struct slice 
         return err_set(ec, ERR_CORRUPT, "a record that is no KeyValue");
     }
     *checksum = record_sum(record_key, kv);
-    struct buf *compressed = compresses ? record_compress(record_key, kv, *checksum) : NULL;
+    uint64_t final_checksum = 0;
+    struct buf *compressed =
+        compresses ? compress(record_key, kv, *checksum, &final_checksum) : NULL;
     if (compressed == NULL) {
         return append(b, record_key, kv, *checksum, ec);
     }
     RARE("a record is compressed");
-    struct slice body = buf_slice(compressed);
-    enum err e = append(b, record_key, body, record_sum(record_key, body), ec);
+    enum err e = append(b, record_key, buf_slice(compressed), final_checksum, ec);
     buf_unref(&compressed);
+    return e;
+}
+
+enum err record_append_received(struct backend *b, struct slice record_key, struct slice stored,
+                                bool compresses, struct err_ctx *ec)
+{
+    struct slice body;
+    struct buf *hold = NULL;
+    if (stored.data[0] != COMPRESS_DICTIONARY || record_check(record_key, stored, &body) != OK ||
+        view_compressed(body, &(struct kv_view){0}) != OK ||
+        (!compresses && record_to_plain(record_key, &body, &hold) != OK)) {
+        return err_set(ec, ERR_CORRUPT, "a compressed record is damaged");
+    }
+    RARE_IF(!compresses, "a plain store receives a compressed record");
+    /* The record keeps the checksum that was verified, so that later damage cannot get a new one. */
+    uint64_t checksum = be64_get(stored.data + (compresses ? body.len : CHECKSUM_AT));
+    enum err e = append(b, record_key, body, checksum, ec);
+    buf_unref(&hold);
     return e;
 }
 

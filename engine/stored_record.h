@@ -90,6 +90,12 @@ struct buf *record_compress(struct slice record_key, struct slice kv, uint64_t c
 MUST_CHECK enum err record_append(struct backend *b, struct slice record_key, struct slice kv,
                                   bool compresses, uint64_t *checksum, struct err_ctx *ec);
 
+/* Verify and append a compressed record that another member has sent as it stores it. It is
+ * decompressed unless `compresses` is set. Errors: those of the backend; ERR_CORRUPT. */
+MUST_CHECK enum err record_append_received(struct backend *b, struct slice record_key,
+                                           struct slice stored, bool compresses,
+                                           struct err_ctx *ec);
+
 /* Append a record as another backend has stored it, and convert it to `form`. A damaged record is
  * copied unchanged, so that it is still recognized as damaged. */
 MUST_CHECK enum err record_append_copy(struct backend *b, struct slice record_key,

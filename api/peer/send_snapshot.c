@@ -12,6 +12,7 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uv.h>
 
 #include "api/peer/internal.h"
@@ -59,6 +60,7 @@ struct snapshot_send {
     struct snapshot_info info;
     uint64_t at; /* where the next read begins */
     bool read_all;
+    unsigned extras; /* the level that the receiver needs for this form of snapshot */
     bool packs, pairs;
     uint64_t skip; /* bytes that the other side has, and that are still to be passed over */
     ZSTD_CCtx *packer;
@@ -194,7 +196,10 @@ static void work_run(uv_work_t *work)
 {
     struct snapshot_send *s = work->data;
     if (s->snapshot == NULL) {
-        s->err = (s->pairs ? engine_snapshot_open_pairs : engine_snapshot_open)(member_engine(s->t->member), &s->snapshot, &s->info, &s->ec);
+        struct engine *e = member_engine(s->t->member);
+        enum record_form form = s->extras >= PEER_EXTRAS_STORED_RECORDS ? FORM_UNCHANGED : FORM_PLAIN;
+        s->err = s->pairs ? engine_snapshot_open_pairs(e, form, &s->snapshot, &s->info, &s->ec)
+                          : engine_snapshot_open(e, &s->snapshot, &s->info, &s->ec);
     }
     for (unsigned i = 0; s->err == OK && s->skip > 0 && i < SNAPSHOT_SKIP_PIECES; i++) {
         s->err = read_piece(s, s->skip < SNAPSHOT_PIECE_BYTES ? s->skip : SNAPSHOT_PIECE_BYTES, &s->plain);
@@ -411,7 +416,7 @@ static void post(struct snapshot_send *s)
     static const struct net_ops asks = {.data = on_data, .ended = on_ended};
     struct peer_header headers[PEER_HEADERS_MAX + PACKED_HEADERS_MAX];
     struct transfer_text text;
-    if (s->packs && s->conn.peer->extras < (s->pairs ? PEER_EXTRAS_LARGE_STORES : PEER_EXTRAS_SNAPSHOTS)) {
+    if (s->packs && s->conn.peer->extras < s->extras) {
         end(s, PEER_FAILED, "the member was replaced by a server that does not take this form of snapshot");
         return;
     }
@@ -541,6 +546,7 @@ static void choose_form(struct loop *l, struct loop_timer *timer)
         loop_timer_set(l, timer, loop_now_ms(l) + SNAPSHOT_ASK_MS);
         return;
     }
+    s->extras = MIN(p->extras, PEER_EXTRAS_STORED_RECORDS);
     s->packs = p->extras >= PEER_EXTRAS_SNAPSHOTS;
     s->pairs = p->extras >= PEER_EXTRAS_LARGE_STORES;
     s->again.fire = on_again;

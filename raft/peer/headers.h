@@ -38,6 +38,7 @@
 #define PEER_EXTRAS_PROPOSALS 2u
 #define PEER_EXTRAS_SNAPSHOTS 3u
 #define PEER_EXTRAS_LARGE_STORES 4u
+#define PEER_EXTRAS_STORED_RECORDS 5u
 
 #define PEER_PATH_PIPELINE "/raft"
 #define PEER_PATH_APPEND "/raft/stream/msgapp"

@@ -210,7 +210,7 @@ static void describe(struct fixture *f, struct bytes *out)
     struct snapshot_info info;
     struct engine_snapshot *pairs = NULL;
     install_take(f->e, out, &info);
-    assert_int_equal(engine_snapshot_open_pairs(f->e, &pairs, &info, NULL), OK);
+    assert_int_equal(engine_snapshot_open_pairs(f->e, FORM_PLAIN, &pairs, &info, NULL), OK);
     for (size_t n = 1; n > 0; out->len += n) {
         assert_int_equal(engine_snapshot_read(pairs, bytes_reserve(out, MIB), MIB, &n, NULL), OK);
     }

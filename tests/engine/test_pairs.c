@@ -10,6 +10,7 @@
 
 struct source {
     struct fixture f;
+    enum record_form form;
     struct engine_snapshot *snapshot;
     struct snapshot_origin origin;
 };
@@ -18,13 +19,14 @@ static void source_open(struct source *s)
 {
     struct snapshot_info info;
     fixture_flush(&s->f);
-    assert_int_equal(engine_snapshot_open_pairs(s->f.e, &s->snapshot, &info, NULL), OK);
+    assert_int_equal(engine_snapshot_open_pairs(s->f.e, s->form, &s->snapshot, &info, NULL), OK);
     s->origin = (struct snapshot_origin){.index = info.index, .term = info.term, .conf = info.conf};
 }
 
 static void source_init(struct source *s, enum fixture_kind kind, int n_keys)
 {
     fixture_init(&s->f, kind);
+    s->form = FORM_UNCHANGED;
     install_fill(&s->f, n_keys);
     source_open(s);
 }
@@ -48,7 +50,7 @@ static void read_some(struct source *s, size_t n_bytes, struct bytes *out)
 static enum err stage(struct target *t, struct slice stream, size_t piece_bytes,
                       const struct snapshot_origin *origin, struct staged **out)
 {
-    enum err e = staged_begin(&t->place, false, out, NULL);
+    enum err e = staged_begin(&t->place, t->cfg.compresses, out, NULL);
     for (size_t at = 0; e == OK && at < stream.len; at += piece_bytes) {
         e = staged_write(*out, slice_of(stream.data + at, MIN(piece_bytes, stream.len - at)), NULL);
         e = e == OK ? staged_sync(*out, NULL) : e;
@@ -197,6 +199,128 @@ static void a_damaged_record_is_not_sent(void **state)
     source_deinit(&s);
 }
 
+/* --- compressed records --- */
+
+enum { N_TEXTS = 40, TEXT_BYTES = 5000 };
+
+/* A source with values that compress well. `compresses` says whether they are stored so. */
+static void source_of_texts(struct source *s, bool compresses, enum record_form form)
+{
+    char text[TEXT_BYTES + 1] = {0};
+    fixture_init(&s->f, ON_MEMORY);
+    install_fill(&s->f, 10);
+    fixture_flush(&s->f);
+    engine_set_compression(s->f.e, compresses);
+    for (int i = 0; i < N_TEXTS; i++) {
+        memset(text, 'A' + i, TEXT_BYTES);
+        (void)fixture_put(&s->f, "text", text);
+    }
+    s->form = form;
+    source_open(s);
+}
+
+static void any_stream_is_installed_in_the_receivers_form(void **state)
+{
+    (void)state;
+    for (unsigned bits = 0; bits < 8; bits++) {
+        bool sender_compresses = bits & 1, is_stored = bits & 2;
+        struct source s;
+        struct target t;
+        struct staged *staged = NULL;
+        struct bytes stream = {0};
+        source_of_texts(&s, sender_compresses, is_stored ? FORM_UNCHANGED : FORM_PLAIN);
+        read_some(&s, 3000, &stream);
+        stream.len = engine_snapshot_seek(s.snapshot, 2000);
+        read_some(&s, MIB, &stream);
+        assert_int_equal(stream.len < N_TEXTS * TEXT_BYTES, sender_compresses && is_stored);
+
+        target_init(&t, ON_LMDB);
+        t.cfg.compresses = bits & 4;
+        assert_int_equal(stage(&t, bytes_slice(&stream), 1000, &s.origin, &staged), OK);
+        assert_int_equal(staged_install(staged, NULL), OK);
+        engine_adopt(t.e, &staged);
+        install_expect_same(s.f.e, t.e);
+        assert_int_equal(t.e->totals.digest, s.f.e->totals.digest);
+        assert_int_equal(engine_backend_stats(t.e).saved_bytes > 0, t.cfg.compresses);
+        bytes_deinit(&stream);
+        target_deinit(&t);
+        source_deinit(&s);
+    }
+}
+
+/* Returns a copy of the source's last record, as it is stored. */
+static struct buf *last_record(struct source *s, uint8_t key_bytes[RECORD_KEY_BYTES_MAX],
+                               struct slice *key)
+{
+    struct backend *b = s->f.backend;
+    struct backend_read *read = NULL;
+    struct slice stored;
+    const struct rev last = {engine_revision(s->f.e), 0};
+    *key = slice_of(key_bytes, record_key_encode(key_bytes, last, false));
+    assert_int_equal(b->ops->read_begin(b, &read, NULL), OK);
+    assert_int_equal(b->ops->get(read, BUCKET_KEY, *key, &stored), OK);
+    assert_true(record_is_compressed(stored));
+    struct buf *copy = buf_copy(stored);
+    b->ops->read_end(&read);
+    return copy;
+}
+
+static void a_damaged_compressed_record_is_not_sent(void **state)
+{
+    (void)state;
+    struct source s;
+    uint8_t key_bytes[RECORD_KEY_BYTES_MAX];
+    struct slice key;
+    struct bytes stream = {0};
+    source_of_texts(&s, true, FORM_UNCHANGED);
+    engine_snapshot_close(&s.snapshot);
+    struct buf *record = last_record(&s, key_bytes, &key);
+    record->data[record->len - RECORD_SUM_BYTES - 1] ^= 1;
+    struct backend *b = s.f.backend;
+    assert_false(b->ops->begin(b, NULL) ||
+                 b->ops->put(b, BUCKET_KEY, key, buf_slice(record), slice_str(""), false, NULL) ||
+                 b->ops->commit(b, NULL));
+    source_open(&s);
+    uint8_t *dst = bytes_reserve(&stream, MIB);
+    assert_int_equal(engine_snapshot_read(s.snapshot, dst, MIB, &stream.len, NULL), ERR_CORRUPT);
+    buf_unref(&record);
+    bytes_deinit(&stream);
+    source_deinit(&s);
+}
+
+static enum err receive(struct slice key, struct slice stored, bool compresses)
+{
+    struct backend *b = backend_mem_create();
+    assert_int_equal(b->ops->begin(b, NULL), OK);
+    enum err e = record_append_received(b, key, stored, compresses, NULL);
+    b->ops->close(&b);
+    return e;
+}
+
+static void a_damaged_compressed_record_is_not_received(void **state)
+{
+    (void)state;
+    struct source s;
+    uint8_t key_bytes[RECORD_KEY_BYTES_MAX];
+    struct slice key;
+    source_of_texts(&s, true, FORM_UNCHANGED);
+    struct buf *record = last_record(&s, key_bytes, &key);
+    const struct slice body = slice_of(record->data, record->len - RECORD_SUM_BYTES);
+    for (unsigned compresses = 0; compresses < 2; compresses++) {
+        assert_int_equal(receive(key, buf_slice(record), compresses), OK);
+        for (size_t at = 1; at < record->len; at++) {
+            record->data[at] ^= 1;
+            assert_int_equal(receive(key, buf_slice(record), compresses), ERR_CORRUPT);
+            record->data[at] ^= 1;
+        }
+    }
+    record->data[0] = RECORD_DICTIONARY_MAX; /* of a later release */
+    record_sum_encode(record->data + body.len, key, body);
+    assert_int_equal(receive(key, buf_slice(record), true), ERR_CORRUPT);
+    buf_unref(&record);
+    source_deinit(&s);
+}
+
 int main(void)
 {
     static enum fixture_kind kinds[] = {ON_MEMORY, ON_LMDB};
@@ -208,6 +332,9 @@ int main(void)
         cmocka_unit_test_prestate(no_cut_or_changed_stream_is_staged, &kinds[0]),
         cmocka_unit_test_prestate(no_cut_or_changed_stream_is_staged, &kinds[1]),
         cmocka_unit_test(a_damaged_record_is_not_sent),
+        cmocka_unit_test(any_stream_is_installed_in_the_receivers_form),
+        cmocka_unit_test(a_damaged_compressed_record_is_not_sent),
+        cmocka_unit_test(a_damaged_compressed_record_is_not_received),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -547,7 +547,8 @@ static void read_pairs(struct transfer *x)
     struct engine_snapshot *reading = NULL;
     struct snapshot_info info;
     struct err_ctx ec = {{0}};
-    if (engine_snapshot_open_pairs(member_engine(x->from->m), &reading, &info, &ec) != OK) {
+    enum record_form form = x->sim->stats.snapshots_sent % 4 == 1 ? FORM_PLAIN : FORM_UNCHANGED;
+    if (engine_snapshot_open_pairs(member_engine(x->from->m), form, &reading, &info, &ec) != OK) {
         return; /* opening the bbolt file fails too */
     }
     struct rng rng = {x->sim->seed ^ info.index};

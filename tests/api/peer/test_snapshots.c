@@ -98,6 +98,7 @@ static void test_delivered(void **state)
         wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED, 1);
         assert_int_equal(to->n_installed, 1);
         assert_int_equal(to->n_syncs, takes_pairs(state) ? sizes[i] / SPOOL_SYNC_BYTES + 1 : 0);
+        assert_int_equal(w->nodes[0].m.sends_stored, *(const unsigned *)*state >= PEER_EXTRAS_STORED_RECORDS);
         assert_int_equal(w->nodes[0].m.n_flushes, 1);
         const struct raft_snapshot *s = to->installed->snapshot;
         assert_int_equal(s->index, 77);
@@ -594,11 +595,12 @@ static void test_leftovers_are_removed(void **state)
 
 int main(void)
 {
-    static unsigned plain = 0, packed = PEER_EXTRAS_SNAPSHOTS, pairs = PEER_EXTRAS_LARGE_STORES;
+    static unsigned plain = 0, packed = PEER_EXTRAS_SNAPSHOTS, pairs = PEER_EXTRAS_LARGE_STORES, stored = PEER_EXTRAS_STORED_RECORDS;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(test_delivered, &plain),
         cmocka_unit_test_prestate(test_delivered, &packed),
         cmocka_unit_test_prestate(test_delivered, &pairs),
+        cmocka_unit_test_prestate(test_delivered, &stored),
         cmocka_unit_test(test_somebody_left_meanwhile),
         cmocka_unit_test(test_somebody_was_promoted_meanwhile),
         cmocka_unit_test_prestate(test_altered_on_the_way, &packed),

@@ -255,10 +255,13 @@ enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out, st
     return OK;
 }
 
-enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out, struct snapshot_info *info, struct err_ctx *ec)
+enum err engine_snapshot_open_pairs(struct engine *e, enum record_form form, struct engine_snapshot **out, struct snapshot_info *info, struct err_ctx *ec)
 {
     enum err err = engine_snapshot_open(e, out, info, ec);
     (*out)->pairs = true;
+    lock((*out)->m);
+    (*out)->m->sends_stored = form == FORM_UNCHANGED;
+    unlock((*out)->m);
     info->bytes /= 2; /* an estimate */
     return err;
 }

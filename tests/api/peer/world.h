@@ -48,6 +48,7 @@ struct member {
     uint64_t db_fail_at;
     /* Under the lock. */
     size_t n_open_snapshots, n_syncs;
+    bool sends_stored;        /* its last stream of pairs has the records as they are stored */
     uint64_t applied_term;    /* 0 stands for 2 */
     uint64_t written;         /* of a stream of pairs */
     uint64_t hold_write_at;   /* staged_write waits until this is above `written`; 0: it does not wait */
