@@ -332,6 +332,19 @@ static inline void prefetch_walk(const struct leaf *l)
     prefetch(l->next);
 }
 
+/* The first leaf behind `dead` that has a live key of the cursor's range, or NULL if there is none.
+ * `dead` has only deleted keys, and the range does not end in it. */
+static const struct leaf *next_live_leaf(const struct index_cursor *c, const struct leaf *dead)
+{
+    RARE("a cursor skips leaves of deleted keys");
+    struct bytes key = {0};
+    leaf_key(dead, 0, false, &key);
+    int64_t rank = tree_rank(c->x, bytes_slice(&key));
+    bytes_deinit(&key);
+    int64_t end_rank = c->to.data == NULL ? c->x->live : tree_rank(c->x, c->to);
+    return rank < end_rank ? tree_leaf_of_rank(c->x, rank) : NULL;
+}
+
 /* Go to the next slot whose key was alive at `at` and give its version. The slot is left for the
  * caller to step over. */
 static inline bool next_visible(struct index_cursor *c, struct key_version *v)
@@ -352,6 +365,10 @@ static inline bool next_visible(struct index_cursor *c, struct key_version *v)
             return false;
         }
         l = l->next;
+        /* The counts of live keys are those of the newest revision. */
+        if (l != NULL && l->live == 0 && l != c->end_leaf && c->at >= c->x->newest) {
+            l = next_live_leaf(c, l);
+        }
         c->leaf = l;
         c->slot = 0;
         c->has_prefix = false;

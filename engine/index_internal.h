@@ -490,6 +490,8 @@ void tree_descend(const struct index *x, struct slice key, struct path *p);
 void tree_descend_last(const struct index *x, struct path *p); /* to the last leaf */
 const struct leaf *tree_leaf(const struct index *x, struct slice key);
 int64_t tree_rank(const struct index *x, struct slice key); /* live keys below `key` */
+/* The leaf of the live key that has `rank` live keys below it. There must be such a key. */
+const struct leaf *tree_leaf_of_rank(const struct index *x, int64_t rank);
 void tree_add_live(const struct index *x, struct path *p, int64_t delta);
 /* Put items[0 .. n) of the index in place of the path's leaf, as one leaf or two; `i` is the item
  * that made it grow. */

@@ -226,6 +226,21 @@ int64_t tree_rank(const struct index *x, struct slice key)
     return rank;
 }
 
+const struct leaf *tree_leaf_of_rank(const struct index *x, int64_t rank)
+{
+    ASSERT(rank < x->live);
+    const void *node = x->root;
+    for (uint32_t level = 0; level < x->height; level++) {
+        const struct inner *in = node;
+        uint32_t i = 0;
+        for (; rank >= in->live[i]; i++) {
+            rank -= in->live[i];
+        }
+        node = in->child[i];
+    }
+    return node;
+}
+
 void tree_add_live(const struct index *x, struct path *p, int64_t delta)
 {
     for (uint32_t level = 0; level < x->height; level++) {

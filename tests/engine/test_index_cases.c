@@ -437,9 +437,76 @@ static void full_leaves_split_whatever_their_prefix(void **state)
     }
 }
 
+/* --- runs of deleted keys --------------------------------------------------------------------- */
+
+enum { N_QUEUED = 30000, QUEUED_KEY_BYTES = 16 };
+
+static struct slice queued_key(char text[QUEUED_KEY_BYTES], unsigned i)
+{
+    return slice_of((const uint8_t *)text, (size_t)snprintf(text, QUEUED_KEY_BYTES, "job/%06u", i));
+}
+
+/* Compares a walk over [from, to) with the list of keys that are alive at `at`. A `to` of N_QUEUED is
+ * no bound. A cursor that enters more leaves than it needs fails too, unless `at` lies in the past. */
+static void expect_walk(const struct index *x, const bool *is_alive, unsigned from, unsigned to,
+                        int64_t at)
+{
+    char texts[3][QUEUED_KEY_BYTES];
+    struct index_cursor c;
+    struct slice key;
+    struct key_version v;
+    size_t n_found = 0;
+    index_cursor_init(&c, x, queued_key(texts[0], from),
+                      to < N_QUEUED ? queued_key(texts[1], to) : no_bound, at);
+    for (unsigned i = from; i < to; i++) {
+        if (is_alive[i]) {
+            assert_true(index_cursor_next(&c, &key, &v));
+            assert_true(slice_eq(key, queued_key(texts[2], i)));
+            n_found++;
+        }
+    }
+    assert_false(index_cursor_next(&c, &key, &v));
+    assert_false(index_cursor_next(&c, &key, &v));
+    assert_true(at != INDEX_LATEST || c.n_leaves <= n_found + 1);
+    index_cursor_deinit(&c);
+}
+
+static void a_walk_skips_deleted_keys_and_no_others(void **state)
+{
+    (void)state;
+    static bool is_alive[N_QUEUED], was_alive[N_QUEUED];
+    unsigned seed = 1;
+    struct index *x = index_create();
+    for (int64_t main = 1; main <= 40; main++) {
+        memcpy(was_alive, is_alive, sizeof(is_alive));
+        /* The first revision creates all keys. Each later one deletes a run, and revives a few. */
+        unsigned first = (unsigned)rand_r(&seed) % N_QUEUED;
+        unsigned n_deleted = (unsigned)rand_r(&seed) % (N_QUEUED / 2);
+        for (unsigned i = 0; i < N_QUEUED; i++) {
+            char text[QUEUED_KEY_BYTES];
+            const struct key_version v = put_at(main);
+            if (main == 1 || rand_r(&seed) % (N_QUEUED / 3) == 0) {
+                index_put(x, queued_key(text, i), &v);
+                is_alive[i] = true;
+            } else if (is_alive[i] && (i + N_QUEUED - first) % N_QUEUED < n_deleted) {
+                index_tombstone(x, queued_key(text, i), v.mod);
+                is_alive[i] = false;
+            }
+        }
+        expect_walk(x, is_alive, 0, N_QUEUED, INDEX_LATEST);
+        expect_walk(x, was_alive, 0, N_QUEUED, main - 1);
+        for (unsigned i = 0; i < 20; i++) {
+            unsigned from = (unsigned)rand_r(&seed) % N_QUEUED;
+            unsigned n = (unsigned)rand_r(&seed) % (N_QUEUED - from + 1);
+            expect_walk(x, is_alive, from, from + n, INDEX_LATEST);
+        }
+    }
+    index_destroy(&x);
+}
+
 int main(void)
 {
-    struct CMUnitTest tests[ARRAY_LEN(compactions) + ARRAY_LEN(ranges) + ARRAY_LEN(strangers) + 5];
+    struct CMUnitTest tests[ARRAY_LEN(compactions) + ARRAY_LEN(ranges) + ARRAY_LEN(strangers) + 6];
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(compactions); i++) {
         tests[n++] = (struct CMUnitTest){compactions[i].name, compaction_keeps, NULL, NULL,
@@ -461,6 +528,7 @@ int main(void)
                                      deleted_keys_give_their_memory_back, NULL, NULL,
                                      (void *)(uintptr_t)&ascending};
     tests[n++] = (struct CMUnitTest)cmocka_unit_test(full_leaves_split_whatever_their_prefix);
+    tests[n++] = (struct CMUnitTest)cmocka_unit_test(a_walk_skips_deleted_keys_and_no_others);
     tests[n++] = (struct CMUnitTest){"figures", figures, NULL, NULL, NULL};
     return cmocka_run_group_tests_name("index cases", tests, NULL, NULL);
 }
