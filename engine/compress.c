@@ -8,12 +8,14 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-/* The hash and chain tables are smaller than the defaults of level 3, which take 384 KiB. For each
- * value above 16 kB, zstd first copies the dictionary's tables, and that copy can cost as much as
- * the compression. Tables of a quarter of the size compress as well. */
-#define LEVEL 3
+/* docs/decisions/0143-compression.md compares the levels. */
+#define LEVEL 1
+/* For each large value, zstd first copies the dictionary's hash table, so that table is small. */
 #define HASH_LOG 14
-#define CHAIN_LOG 13
+/* Few objects of Kubernetes have this size. Larger values get a level that looks for matches only at
+ * every few bytes, and copies the rest as it is. */
+#define LARGE_BYTES (64u << 10)
+#define LARGE_LEVEL (-20)
 #define SAMPLE_BYTES 128u
 /* A value counts as incompressible if its sample has more distinct byte values than this. A sample
  * of 128 random bytes has 101 on average, with a standard deviation of 4. Text and Kubernetes'
@@ -21,7 +23,7 @@
 #define DIFFERENT_BYTES_MAX 84u
 
 struct contexts {
-    ZSTD_CCtx *compression;
+    ZSTD_CCtx *compression, *large_compression;
     ZSTD_DCtx *decompression;
 };
 
@@ -37,6 +39,7 @@ static void free_contexts(void *arg)
 {
     struct contexts *c = arg;
     (void)ZSTD_freeCCtx(c->compression);
+    (void)ZSTD_freeCCtx(c->large_compression);
     (void)ZSTD_freeDCtx(c->decompression);
     free(c);
 }
@@ -85,15 +88,14 @@ static void set_parameter(ZSTD_CCtx *context, ZSTD_cParameter parameter, int val
     ASSERT(!ZSTD_isError(ZSTD_CCtx_setParameter(context, parameter, value)));
 }
 
-/* The context takes about 400 KiB with its own copy of the dictionary. zstd's stable API cannot
+/* A context takes up to 400 KiB with its own copy of the dictionary. zstd's stable API cannot
  * set the size of the tables in a dictionary that threads share, and few threads compress. */
-static ZSTD_CCtx *create_compression(void)
+static ZSTD_CCtx *create_compression(int level)
 {
     ZSTD_CCtx *context = ZSTD_createCCtx();
     ASSERT(context != NULL);
-    set_parameter(context, ZSTD_c_compressionLevel, LEVEL);
+    set_parameter(context, ZSTD_c_compressionLevel, level);
     set_parameter(context, ZSTD_c_hashLog, HASH_LOG);
-    set_parameter(context, ZSTD_c_chainLog, CHAIN_LOG);
     /* Leave the dictionary's id out of the frame, where it would take two or four bytes. The record
      * already names its dictionary in one byte. */
     set_parameter(context, ZSTD_c_dictIDFlag, 0);
@@ -105,10 +107,12 @@ static ZSTD_CCtx *create_compression(void)
 size_t compress_value(struct slice value, uint8_t *out, size_t room)
 {
     struct contexts *c = thread_contexts();
-    if (c->compression == NULL) {
-        c->compression = create_compression();
+    bool is_large = value.len >= LARGE_BYTES;
+    ZSTD_CCtx **context = is_large ? &c->large_compression : &c->compression;
+    if (*context == NULL) {
+        *context = create_compression(is_large ? LARGE_LEVEL : LEVEL);
     }
-    size_t n = ZSTD_compress2(c->compression, out, room, value.data, value.len);
+    size_t n = ZSTD_compress2(*context, out, room, value.data, value.len);
     return ZSTD_isError(n) ? 0 : n;
 }
 

@@ -14,6 +14,10 @@
 #include "base/mem.h"
 
 #define LEVEL 1 /* zstd's fastest regular level, because the member serves clients meanwhile */
+/* Entries that are this large on average get a quicker level, as such values do in the store
+ * (engine/compress.c). */
+#define LARGE_ENTRY_BYTES (64u << 10)
+#define LARGE_LEVEL (-20)
 #define ENTRY_TYPE_MAX 2u
 /* This many zeros at the end of a file are taken for data that never reached the disk. Fewer may be
  * real bytes, such as a part of the last frame's checksum. */
@@ -35,18 +39,28 @@ void archive_add_entry(struct bytes *records, const struct wal_entry *entry)
     bytes_add(records, data.data, data.len);
 }
 
-void archive_pack(struct slice content, struct bytes *out)
+static void pack(struct slice content, int level, struct bytes *out)
 {
     ASSERT(content.len <= ARCHIVE_FRAME_BYTES_MAX);
     ZSTD_CCtx *zstd = ZSTD_createCCtx();
     ASSERT(zstd != NULL);
-    ZSTD_CCtx_setParameter(zstd, ZSTD_c_compressionLevel, LEVEL);
+    ZSTD_CCtx_setParameter(zstd, ZSTD_c_compressionLevel, level);
     ZSTD_CCtx_setParameter(zstd, ZSTD_c_checksumFlag, 1);
     size_t room = ZSTD_compressBound(content.len);
     size_t n = ZSTD_compress2(zstd, bytes_reserve(out, room), room, content.data, content.len);
     ASSERT(!ZSTD_isError(n));
     out->len += n;
     ZSTD_freeCCtx(zstd);
+}
+
+void archive_pack(struct slice content, struct bytes *out)
+{
+    pack(content, LEVEL, out);
+}
+
+void archive_pack_entries(struct slice records, uint64_t n_entries, struct bytes *out)
+{
+    pack(records, records.len / LARGE_ENTRY_BYTES >= n_entries ? LARGE_LEVEL : LEVEL, out);
 }
 
 size_t archive_frame_bytes(struct slice content)

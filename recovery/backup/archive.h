@@ -32,6 +32,8 @@ size_t archive_stem_length(const char *name, const char *suffix);
 void archive_add_entry(struct bytes *records, const struct wal_entry *entry);
 /* Compress `content` and append it as one frame. */
 void archive_pack(struct slice content, struct bytes *out);
+/* The same for the records of `n_entries` entries. Large ones are compressed faster, and less. */
+void archive_pack_entries(struct slice records, uint64_t n_entries, struct bytes *out);
 /* The size of the frame that archive_pack would make of `content`. */
 size_t archive_frame_bytes(struct slice content);
 /* Compress `content` and append it to a file as one frame. false, with errno: the write failed. */

@@ -36,7 +36,7 @@ void frame_summary_pack(struct frame_summary *summary, struct slice times, struc
     (void)bytes_reserve(out, FRAME_SUMMARY_BYTES);
     out->len += FRAME_SUMMARY_BYTES;
     bytes_add(out, times.data, times.len);
-    archive_pack(records, out);
+    archive_pack_entries(records, summary->last - summary->first + 1, out);
     summary->frame_bytes = out->len - at - FRAME_SUMMARY_BYTES;
     uint64_t fields[N_FIELDS] = {
         [HEAD] = frame_head(),
