@@ -69,6 +69,9 @@ struct backend_stats {
     /* A hash of the commit's number, of all rows, and of the keys and lengths of all records. The rows include the applied index and the
      * log's chain hash, which stand for the records' content. Any further commit changes it, also one of another program. 0: unknown. */
     uint64_t fingerprint;
+    /* The cost of searching scattered free pages for adjacent ones, which long values need (README.md). For the writer's thread. */
+    int64_t last_search_bytes; /* the lists of free pages that the last commit has rewritten; 0 if they were few */
+    int64_t search_cost_bytes; /* all searches since the last defragmentation took as long as copying this much */
 };
 
 /* The plain size: what would be in use without compression. A snapshot is about as large. */

@@ -54,6 +54,10 @@
     (LMDB_READERS_MAX - 8u) /* a few slots stay for free-page walks and foreign tools */
 /* with more lists than this, free pages are counted once a second */
 #define FREE_LISTS_EVERY_COMMIT THRESHOLD(4096u, 16u)
+/* Rewriting fewer bytes of the lists of free pages is an ordinary cost of a commit. */
+#define SEARCH_BYTES_MIN THRESHOLD(64 << 10, 256)
+/* A search passes over so many numbers of pages in the time that a defragmentation takes for a byte. */
+#define SEARCH_STEPS_PER_BYTE 4
 #define DISK_FULL_BYTES (1u << 20) /* with less room left, a failed write is the disk's fullness   \
                                     */
 
@@ -234,6 +238,26 @@ static enum err l_del(struct backend *b, enum bucket k, struct slice key, struct
     return rc == MDB_SUCCESS || rc == MDB_NOTFOUND ? OK : failed_write(l, rc, "del", ec);
 }
 
+/* Commit, and note what LMDB's searches for adjacent free pages have cost. For each list that a search
+ * loads, it passes over all pages that it has loaded so far. */
+static int commit_and_count_search(struct lmdb *l, MDB_txn *txn)
+{
+    MDB_txn *before = NULL;
+    bool counts = l->free_pages * sizeof(size_t) >= SEARCH_BYTES_MIN &&
+                  mdb_txn_begin(l->current->mdb, NULL, MDB_RDONLY, &before) == MDB_SUCCESS;
+    int rc = lmdb_sums_commit(txn, &l->sums);
+    struct lmdb_search search = {0};
+    if (counts) {
+        search = rc == MDB_SUCCESS ? lmdb_rewritten_lists(l->current, before) : search;
+        mdb_txn_abort(before);
+    }
+    int64_t bytes = search.bytes >= SEARCH_BYTES_MIN ? search.bytes : 0;
+    int64_t n_steps = search.n_lists * (bytes / (int64_t)sizeof(size_t));
+    l->last_search_bytes = bytes;
+    l->search_cost_bytes += bytes + n_steps / SEARCH_STEPS_PER_BYTE;
+    return rc;
+}
+
 static enum err l_commit(struct backend *b, struct err_ctx *ec)
 {
     struct lmdb *l = lmdb_of(b);
@@ -251,7 +275,7 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
         mdb_txn_abort(txn);
         return failed_write(l, rc, "count the records", ec);
     }
-    rc = lmdb_sums_commit(txn, &l->sums);
+    rc = commit_and_count_search(l, txn);
     if (rc != MDB_SUCCESS) {
         return failed_write(l, rc, "commit", ec);
     }
@@ -405,6 +429,8 @@ static struct backend_stats l_stats(struct backend *b)
         .open_reads = (int64_t)open_reads,
         .n_records = atomic_load_explicit(&l->n_records, memory_order_relaxed),
         .fingerprint = atomic_load_explicit(&l->fingerprint, memory_order_relaxed),
+        .last_search_bytes = atomic_load_explicit(&l->last_search_bytes, memory_order_relaxed),
+        .search_cost_bytes = atomic_load_explicit(&l->search_cost_bytes, memory_order_relaxed),
     };
 }
 

@@ -96,6 +96,7 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
     copy->current = NULL;
     l->fingerprint = copy->fingerprint;
     l->committed = copy->committed;
+    l->last_search_bytes = l->search_cost_bytes = 0;
     const struct savings savings = copy->savings;
     l->copy.to->ops->close(&l->copy.to);
     backend_copy_deinit(&l->copy);
@@ -113,6 +114,7 @@ static enum err copy_step(struct lmdb *l, size_t step_bytes, struct copy_goal go
 {
     bool complete = false;
     if (l->copy.to == NULL) {
+        l->search_cost_bytes = 0; /* so that a copy that fails is not repeated at once */
         enum err opened = lmdb_open_new(l, &l->copy.to, ec);
         if (opened != OK) {
             return opened;

@@ -202,6 +202,39 @@ enum err lmdb_free_lists(struct lmdb_env *env,
     return e;
 }
 
+/* LMDB loads the lists in their order, so the count ends at the first one that is still in its place.
+ * Equal contents would prove nothing, because a list may be written back as it was. */
+static struct lmdb_search count_moved(MDB_cursor *before, MDB_cursor *after)
+{
+    struct lmdb_search moved = {0};
+    MDB_val key;
+    MDB_val old;
+    MDB_val now;
+    while (mdb_cursor_get(before, &key, &old, MDB_NEXT) == MDB_SUCCESS &&
+           (mdb_cursor_get(after, &key, &now, MDB_SET) != MDB_SUCCESS ||
+            now.mv_data != old.mv_data)) {
+        moved.n_lists++;
+        moved.bytes += (int64_t)old.mv_size;
+    }
+    return moved;
+}
+
+struct lmdb_search lmdb_rewritten_lists(struct lmdb_env *env, MDB_txn *before)
+{
+    struct lmdb_search moved = {0};
+    MDB_txn *after = NULL;
+    MDB_cursor *cursors[2] = {NULL, NULL};
+    if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &after) == MDB_SUCCESS &&
+        mdb_cursor_open(before, FREE_DBI, &cursors[0]) == MDB_SUCCESS &&
+        mdb_cursor_open(after, FREE_DBI, &cursors[1]) == MDB_SUCCESS) {
+        moved = count_moved(cursors[0], cursors[1]);
+    }
+    mdb_cursor_close(cursors[0]); /* these three accept NULL */
+    mdb_cursor_close(cursors[1]);
+    mdb_txn_abort(after);
+    return moved;
+}
+
 struct tail {
     uint64_t first;
     uint64_t n;

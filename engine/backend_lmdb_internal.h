@@ -105,6 +105,12 @@ struct lmdb_env *lmdb_env_unref(struct lmdb_env *env);
 MUST_CHECK enum err lmdb_free_lists(struct lmdb_env *env,
                                     bool (*each)(void *arg, const size_t *pages, size_t n),
                                     void *arg, struct err_ctx *ec);
+/* The lists of free pages that a commit has loaded, and therefore written anew. */
+struct lmdb_search {
+    int64_t n_lists, bytes;
+};
+/* Compare the last commit with `before`, a read of the one before it. After an error, the result is too low. */
+struct lmdb_search lmdb_rewritten_lists(struct lmdb_env *env, MDB_txn *before);
 /* Are pages first..last all free? ERR_CORRUPT when not. */
 MUST_CHECK enum err lmdb_tail_is_free(struct lmdb_env *env, uint64_t first, uint64_t last,
                                       struct err_ctx *ec);
@@ -144,6 +150,7 @@ struct lmdb {
     _Atomic int64_t file_bytes;
     _Atomic int64_t in_use_bytes;
     _Atomic int64_t saved_bytes;
+    _Atomic int64_t last_search_bytes, search_cost_bytes;
     _Atomic uint64_t n_records, fingerprint;
 };
 

@@ -7,6 +7,7 @@
 
 void commit_pace_changed(struct commit_pace *pace, const struct event_batch *batch)
 {
+    pace->n_changes++;
     if (batch->n == 1 && !batch->changes->created && !batch->changes->deleted) {
         struct slice key = batch->changes->key;
         pace->n_renewals += str_skip(&key, LEASES_PREFIX);
@@ -16,9 +17,10 @@ void commit_pace_changed(struct commit_pace *pace, const struct event_batch *bat
 bool commit_pace_applied(struct commit_pace *pace, uint64_t n_entries, size_t pending_bytes,
                          uint64_t now_ms)
 {
-    bool waits = n_entries == pace->n_renewals && pending_bytes < COMMIT_RENEWALS_BYTES;
+    bool waits = (n_entries == pace->n_renewals && pending_bytes < COMMIT_RENEWALS_BYTES) ||
+                 (n_entries == pace->n_changes && pending_bytes < atomic_load(&pace->search_bytes));
     uint64_t due_ms = pace->due_ms != 0 ? pace->due_ms : now_ms + COMMIT_RENEWALS_MS;
-    pace->n_renewals = 0;
+    pace->n_renewals = pace->n_changes = 0;
     pace->due_ms = waits ? due_ms : 0;
     return !waits;
 }

@@ -16,6 +16,7 @@ void rewrite_note_compaction(struct rewrite *r, int64_t removed_bytes, uint64_t 
 {
     r->removed_bytes += removed_bytes;
     r->unused_bytes += removed_bytes;
+    r->last_removed_bytes = removed_bytes;
     r->compacted = true;
     r->intervals_ms[1] = r->intervals_ms[0];
     r->intervals_ms[0] = now_ms - r->compacted_at_ms;
@@ -51,6 +52,12 @@ static bool is_large(struct backend_stats store, int64_t gain)
            gain >= store.file_bytes / REWRITE_GAIN_PARTS;
 }
 
+/* Whether the searches in scattered free pages have cost more than the copy that ends them. */
+static bool is_scattered(struct backend_stats store)
+{
+    return store.search_cost_bytes > store.in_use_bytes;
+}
+
 static uint64_t room_for_copy(struct backend_stats store)
 {
     return (uint64_t)(store.in_use_bytes + REWRITE_SPARE_BYTES);
@@ -66,8 +73,15 @@ static bool is_urgent_or_cheap(const struct rewrite *r, const struct facts *f)
      * much as was removed. */
     bool is_near_end = !quota_has_room(file + r->unused_bytes, f->quota_bytes) ||
                        f->disk_bytes < 2 * room_for_copy(f->store);
-    return ((is_cheap || is_near_end) && is_large(f->store, gain)) ||
+    return ((is_cheap || is_near_end) && is_large(f->store, gain)) || is_scattered(f->store) ||
            (f->alarm_clears && quota_wants_rewrite(file, gain, f->quota_bytes, f->is_alarmed));
+}
+
+/* Whether a copy would add much to what the ongoing updates write, which may yet fill the space. */
+static bool is_busy(const struct rewrite *r, struct backend_stats store)
+{
+    return r->last_removed_bytes >= store.in_use_bytes / REWRITE_BUSY_FACTOR &&
+           r->removed_bytes < store.in_use_bytes * REWRITE_BUSY_FACTOR;
 }
 
 /* When to defragment if the space stays unused, or 0 if too little is unused. The wait follows the
@@ -81,18 +95,21 @@ static uint64_t next_due_ms(const struct rewrite *r, struct backend_stats store)
     uint64_t wait_ms = MAX(r->intervals_ms[0], r->intervals_ms[1]) * 3 / 2;
     uint64_t due_ms =
         r->compacted_at_ms + MAX(REWRITE_WAIT_MS_MIN, MIN(wait_ms, REWRITE_WAIT_MS_MAX));
-    return r->compacted && (r->due_ms == 0 || due_ms < r->due_ms) ? due_ms : r->due_ms;
+    bool begins_anew = r->due_ms == 0 || due_ms < r->due_ms || is_busy(r, store);
+    return r->compacted && begins_anew ? due_ms : r->due_ms;
 }
 
 void rewrite_if_due(struct member *m)
 {
     struct rewrite *r = &m->rewrite;
-    bool may_gain = r->compacted || r->due_ms != 0 || r->removed_bytes >= REWRITE_GAIN_BYTES_MIN;
+    const struct backend_stats store = engine_backend_stats(m->engine);
+    bool may_gain = r->compacted || r->due_ms != 0 || r->removed_bytes >= REWRITE_GAIN_BYTES_MIN ||
+                    is_scattered(store);
     if (m->cfg.rewrite_dir == NULL || !may_gain) {
         return;
     }
     struct facts f = {
-        .store = engine_backend_stats(m->engine),
+        .store = store,
         .quota_bytes = engine_quota_bytes(m->engine),
         .is_alarmed = engine_alarm_active(m->engine, ETCDSERVERPB__ALARM_TYPE__NOSPACE),
         .alarm_clears = m->cfg.quota_alarm_clears,

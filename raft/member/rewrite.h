@@ -2,9 +2,11 @@
  *
  * What        A compaction leaves free and half-empty pages, and LMDB never shortens its file.
  *             Later writes usually fill that space again. So the store thread rewrites the file
- *             only if a fifth of it stays unused for longer than the time between compactions. It
- *             does not wait that long if little would have to be copied, or if the quota or the
- *             disk is nearly full. Reads, writes and compactions go on meanwhile (defrag.h).
+ *             only if a fifth of it stays unused for longer than the time between compactions, and
+ *             waits further while updates go on. It does not wait if little would have to be copied,
+ *             or if the quota or the disk is nearly full. Less unused space is given up too, once the
+ *             searches in its scattered pages have cost as much as the copy. Reads, writes and
+ *             compactions go on meanwhile (defrag.h).
  * Callers     store.c, threads.c, defrag.c.
  * Thread      the store thread.
  * Cost        Steady updates cause at most one copied byte for four that were removed. Near the
@@ -20,15 +22,19 @@
 #define REWRITE_GAIN_PARTS 5
 /* An automatic defragmentation begins only if the disk has this much free space beyond the copy. */
 #define REWRITE_SPARE_BYTES (INT64_C(512) << 20)
+/* A compaction begins the wait anew if it has removed at least the size in use divided by this. That
+ * ends when all compactions together have removed that size multiplied by this. */
+#define REWRITE_BUSY_FACTOR 8
 #define REWRITE_WAIT_MS_MIN 5000u
 #define REWRITE_WAIT_MS_MAX (90u * 60000u) /* automatic compactions are at most an hour apart */
 
 struct rewrite {
-    int64_t removed_bytes;    /* by compactions since the file was written or opened */
-    int64_t unused_bytes;     /* removed_bytes, less what later commits have refilled */
-    bool compacted;           /* a compaction has ended since the last rewrite_if_due */
-    uint64_t compacted_at_ms; /* the last compaction, or the start */
-    uint64_t intervals_ms[2]; /* the last two intervals between compactions, newest first */
+    int64_t removed_bytes;      /* by compactions since the file was written or opened */
+    int64_t unused_bytes;       /* removed_bytes, less what later commits have refilled */
+    bool compacted;             /* a compaction has ended since the last rewrite_if_due */
+    int64_t last_removed_bytes; /* by the last compaction */
+    uint64_t compacted_at_ms;   /* the last compaction, or the start */
+    uint64_t intervals_ms[2];   /* the last two intervals between compactions, newest first */
     /* When to defragment if the space is still unused by then; 0: too little is unused. */
     uint64_t due_ms;
 };

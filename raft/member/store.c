@@ -6,6 +6,7 @@
 #include "raft/member/internal.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -147,6 +148,8 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
         rewrite_if_due(m);
     }
     if (e == OK) {
+        size_t search_bytes = (size_t)engine_backend_stats(m->engine).last_search_bytes;
+        atomic_store(&m->commit_pace.search_bytes, MIN(search_bytes, m->budgets.flush_bytes));
         save_index(m);
     } else if (e == ERR_NO_SPACE) {
         engine_drop_saved_index(m->engine); /* it is only a cache, and the commit needs its room */

@@ -572,6 +572,40 @@ static void requesting_the_leaves_of_a_cyclic_tree_ends(void **state)
     assert_int_equal(close(fd), 0);
 }
 
+/* Every second one of many values of one page is deleted, so no two free pages are adjacent. */
+static void a_search_in_scattered_free_pages_is_counted_until_a_defragmentation(void **state)
+{
+    enum { N_VALUES = 24000, PER_COMMIT = 400 };
+    struct fixture *f = *state;
+    if (sysconf(_SC_PAGESIZE) != PAGE) {
+        skip();
+    }
+    open_ok(f);
+    put_range(f, 0, N_VALUES, PAGE * 3 / 4);
+    for (uint32_t first = 0; first < N_VALUES; first += PER_COMMIT) {
+        uint8_t key[4];
+        assert_int_equal(f->b->ops->begin(f->b, &f->ec), OK);
+        for (uint32_t i = first; i < first + PER_COMMIT; i += 2) {
+            assert_int_equal(f->b->ops->del(f->b, BUCKET_KEY, number_key(i, key), &f->ec), OK);
+        }
+        assert_int_equal(f->b->ops->commit(f->b, &f->ec), OK);
+    }
+    assert_int_equal(f->b->ops->stats(f->b).search_cost_bytes, 0);
+
+    int64_t cost = 0;
+    for (uint32_t i = N_VALUES; i < N_VALUES + 6; i++) {
+        bool is_long = i % 3 != 2;
+        put_range(f, i, i + 1, is_long ? 20 * PAGE : PAGE / 2);
+        const struct backend_stats stats = f->b->ops->stats(f->b);
+        assert_int_equal(stats.last_search_bytes / (N_VALUES / 2 * 7), is_long);
+        assert_int_equal(stats.search_cost_bytes > cost, is_long);
+        cost = stats.search_cost_bytes;
+    }
+    assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
+    put_range(f, 2 * N_VALUES, 2 * N_VALUES + 1, 20 * PAGE);
+    assert_int_equal(f->b->ops->stats(f->b).search_cost_bytes, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -586,6 +620,7 @@ int main(void)
         TEST(reads_outlive_two_defragmentations),
         TEST(defragmentation_packs_half_empty_pages),
         TEST(only_a_file_without_other_users_is_freed_in_steps),
+        TEST(a_search_in_scattered_free_pages_is_counted_until_a_defragmentation),
         TEST(too_many_reads_are_refused),
         TEST(keys_have_a_bound),
         TEST(a_full_disk_is_said_to_be_full),

@@ -278,6 +278,40 @@ static void a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits(void **s
     }
 }
 
+static void a_rewrite_waits_while_compactions_remove_much(void **state)
+{
+    static const struct {
+        const char *claim;
+        int64_t removed;
+        unsigned n_compactions; /* before the rewrite */
+    } rows[] = {{"small compactions do not delay it", 8 * MIB - 1, 2},
+                {"large ones do, until they have removed eight times the store", 8 * MIB, 64}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct rig *r = rewriting(state);
+        unsigned n = 0;
+        do {
+            remove_history(r, 128 * MIB, 64 * MIB, rows[i].removed);
+            rewrite_note_commit(&r->m->rewrite, rows[i].removed);
+            n++;
+        } while (rewrites_after(r, REWRITE_WAIT_MS_MIN / 2) == 0 && n < 100);
+        if (n != rows[i].n_compactions) {
+            fail_msg("%s: %u", rows[i].claim, n);
+        }
+    }
+}
+
+static void scattered_pages_are_given_up_once_they_have_cost_as_much_as_the_copy(void **state)
+{
+    struct rig *r = rewriting(state);
+    remove_history(r, 200 * MIB, 190 * MIB, 10 * MIB);
+    r->sizes.search_cost_bytes = 190 * MIB;
+    r->sizes.last_search_bytes = MIB;
+    assert_int_equal(rewrites_after(r, REWRITE_WAIT_MS_MIN), 0);
+    assert_int_equal(atomic_load(&r->m->commit_pace.search_bytes), MIB);
+    r->sizes.search_cost_bytes++;
+    assert_int_equal(rewrites_after(r, 1), 1);
+}
+
 static struct rig *defragmenting(void **state, int64_t room)
 {
     struct rig *r = rig_create(state, 1);
@@ -514,6 +548,8 @@ int main(void)
         RIG_TEST(other_alarms_are_not_taken_for_that_of_full_disks),
         RIG_TEST(a_full_follower_takes_a_last_mebibyte_and_stalls),
         RIG_TEST(a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits),
+        RIG_TEST(a_rewrite_waits_while_compactions_remove_much),
+        RIG_TEST(scattered_pages_are_given_up_once_they_have_cost_as_much_as_the_copy),
         RIG_TEST(a_copy_is_given_up_before_it_makes_the_disk_short),
         RIG_TEST(a_request_during_a_defragmentation_gets_the_next_one),
         RIG_TEST(compression_stays_while_the_plain_store_would_not_fit),

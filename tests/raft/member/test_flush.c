@@ -147,6 +147,21 @@ static void the_quickest_sync_sets_the_size_of_commits(void **state)
     assert_int_equal(commit_pace_bytes(&pace, 4096), 4096);
 }
 
+static void changes_of_keys_wait_until_they_outweigh_the_search_for_free_pages(void **state)
+{
+    (void)state;
+    const struct event_batch changes = {.n = 2};
+    struct commit_pace pace = {.search_bytes = 400000};
+    commit_pace_changed(&pace, &changes);
+    assert_false(commit_pace_applied(&pace, 1, 399999, 1));
+    assert_false(commit_pace_tick(&pace, COMMIT_RENEWALS_MS));
+    assert_true(commit_pace_tick(&pace, COMMIT_RENEWALS_MS + 1));
+    commit_pace_changed(&pace, &changes);
+    assert_true(commit_pace_applied(&pace, 1, 400000, 1));
+    commit_pace_changed(&pace, &changes);
+    assert_true(commit_pace_applied(&pace, 2, 1, 1)); /* the other entry may be a compaction */
+}
+
 /* The periodic commit is a day away, so the test ends only if these few bytes start one. */
 static void a_quick_disk_gets_small_commits(void **state)
 {
@@ -172,6 +187,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_urgent_stays_so_while_a_commit_waits),
                                        cmocka_unit_test(the_quickest_sync_sets_the_size_of_commits),
+                                       cmocka_unit_test(changes_of_keys_wait_until_they_outweigh_the_search_for_free_pages),
                                        cmocka_unit_test(a_quick_disk_gets_small_commits),
                                        cmocka_unit_test(only_renewals_of_leases_wait_for_their_commit)};
     return cmocka_run_group_tests(tests, NULL, NULL);
