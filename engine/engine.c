@@ -296,7 +296,7 @@ static void finish_opening(struct engine *e, const struct engine_config *cfg)
     atomic_store_explicit(&e->db_size_bytes, backend_db_size(store), memory_order_relaxed);
     e->start.revision = e->mark.revision;
     if (!e->start.from_saved_index) {
-        saved_index_reset(&e->saved, (uint64_t)store.in_use_bytes);
+        saved_index_reset(&e->saved, saved_scan_bytes(store.n_records, (uint64_t)store.in_use_bytes));
     }
     create_metrics(e, cfg->metrics);
 }

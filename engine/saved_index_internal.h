@@ -33,6 +33,16 @@
 /* Each record that a compaction deletes adds this much to saved_head.unsaved_bytes, which decides
  * when a new file is due. It is about the size of the record's entry in a leaf. */
 #define SAVED_DELETION_BYTES 32u
+/* The records of a commit count with at least this many bytes each, because a start takes much longer
+ * to index a tiny record than to read it. */
+#define SAVED_RECORD_BYTES_MIN THRESHOLD(512u, 0u)
+
+/* What so many records of so many bytes add to saved_head.unsaved_bytes. */
+static inline uint64_t saved_scan_bytes(uint64_t n_records, uint64_t bytes)
+{
+    uint64_t least = n_records * SAVED_RECORD_BYTES_MIN;
+    return bytes > least ? bytes : least;
+}
 
 /* The position of the scrub (scrub.c) in its present pass over the store. It is saved in each head,
  * so that a restart does not begin the pass again. */
@@ -118,8 +128,8 @@ void saved_index_deinit(struct saved_index *s);
  * `store_bytes` is what a start would now have to scan. */
 void saved_index_reset(struct saved_index *s, uint64_t store_bytes);
 /* Call this just before the commit with this fingerprint is made. It writes that commit's head, and
- * appends the records that the commit deletes. `added_bytes` is the size of what the commit
- * adds. */
+ * appends the records that the commit deletes. `added_bytes` is the saved_scan_bytes of what the
+ * commit adds. */
 void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t added_bytes,
                              const struct removal *removals, size_t n_removals);
 

@@ -18,7 +18,7 @@
 #define WALKS_PER_STEP THRESHOLD(256u, 4u)
 /* A new file is due only when the bytes committed since the last one exceed its expected size by
  * this factor. The log and the store have each written those bytes, so saving the index adds at
- * most a twentieth to the member's writes. */
+ * most a twentieth to the member's writes, or for tiny records a tenth of SAVED_RECORD_BYTES_MIN. */
 #define UNSAVED_PER_FILE_BYTE THRESHOLD(10u, 2u)
 /* A new file is also not due before the bytes committed since the last one are 1/32 of the store.
  * That limits the cost of walking the index, which comes to about 3 % of the CPU time of the writes

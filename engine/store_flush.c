@@ -153,6 +153,7 @@ static enum err write_all(struct engine *e, const struct seal *s, const struct c
     if (err != OK) {
         return err;
     }
+    uint64_t n_before = e->n_written;
     err = write_records(e, s, ec);
     if (err == OK) {
         err = write_rows(e, &s->rows, ec);
@@ -167,7 +168,8 @@ static enum err write_all(struct engine *e, const struct seal *s, const struct c
         b->ops->abort(b);
         return err;
     }
-    saved_index_note_commit(e, b->ops->next_fingerprint(b), s->bytes, step->removals, step->n_removals);
+    size_t added_bytes = saved_scan_bytes(e->n_written - n_before, s->bytes);
+    saved_index_note_commit(e, b->ops->next_fingerprint(b), added_bytes, step->removals, step->n_removals);
     uint64_t before = now_ns(e);
     err = b->ops->commit(b, ec);
     if (err == OK) {

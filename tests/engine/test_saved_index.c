@@ -336,6 +336,29 @@ static void a_new_file_waits_for_32_mib_and_ten_times_its_size(void **state)
     store_deinit(&s);
 }
 
+static void tiny_records_make_a_new_file_due_by_their_number(void **state)
+{
+    (void)state;
+    struct store s;
+    store_init(&s, ON_MEMORY, "key");
+    const struct saved_head *head = &s.f.e->saved.current.head;
+    for (unsigned i = 0; i <= (32u << 20) / SAVED_RECORD_BYTES_MIN; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "k/%07u", i);
+        (void)fixture_put(&s.f, key, "v");
+    }
+    fixture_flush(&s.f);
+    save(&s);
+    assert_int_equal(head->revision, engine_revision(s.f.e));
+
+    engine_drop_saved_index(s.f.e); /* a start that has scanned them saves them too */
+    fixture_reopen(&s.f);
+    save(&s);
+    fixture_reopen(&s.f);
+    assert_true(engine_start(s.f.e)->from_saved_index);
+    store_deinit(&s);
+}
+
 static void a_failed_file_call_stops_no_commit(void **state)
 {
     (void)state;
@@ -379,6 +402,7 @@ int main(void)
         cmocka_unit_test(a_distrusted_index_is_not_saved_again),
         cmocka_unit_test(an_idle_store_makes_no_file_call),
         cmocka_unit_test(a_new_file_waits_for_32_mib_and_ten_times_its_size),
+        cmocka_unit_test(tiny_records_make_a_new_file_due_by_their_number),
         cmocka_unit_test(a_failed_file_call_stops_no_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
