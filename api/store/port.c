@@ -214,6 +214,10 @@ static void step_hub(struct loop *loop, void *arg)
         port->wake_timer.fire = on_wake;
         loop_timer_set(loop, &port->wake_timer, due_ms);
     }
+    bool has_watchers = watch_hub_n_watchers(port->hub) > 0;
+    if (has_watchers != port->member_port.has_watchers) {
+        port->member_port.has_watchers = has_watchers;
+    }
     bool has_more = watch_hub_step(port->hub);
     if (has_more || port->first_held != NULL) {
         run_held(port);
