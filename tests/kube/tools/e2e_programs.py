@@ -69,11 +69,11 @@ TOOLS = {
     "/bin/bash": "bash",
     "/bin/sh": "dash",
 }
+DEVICE_PROGRAMS = ("test/images/sample-device-plugin", "test/e2e/dra/test-driver")
 GO_PROGRAMS = (
     "test/images/agnhost",
     "test/images/regression-issue-74839",
-    "test/images/sample-device-plugin",
-    "test/e2e/dra/test-driver",
+    *DEVICE_PROGRAMS,
     "cmd/kubectl",
 )
 SERVERS = "kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubeadm".split()
@@ -290,6 +290,25 @@ nonewprivs={folder}/nnp /nnp
 pause={folder}/pause /pause
 """)
     return f"{folder}/images"
+
+
+def prepare_node(folder: str) -> str:
+    """Provides only the runtime and the device plugins, and returns their folder."""
+    os.makedirs(folder, exist_ok=True)
+    provide_runc(folder)
+    source = f"{folder}/source"
+    is_current = go_module.requires(source, RELEASE)
+    if not is_current:
+        for name in "upstream", "nautilus":
+            shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
+        Path(folder, "e2e.test").unlink(missing_ok=True)  # so that is_built is false
+        create_suite(source)
+    if not (is_current and all(os.path.exists(f"{folder}/{program_of(package)}")
+                               for package in DEVICE_PROGRAMS + RUNTIME)):
+        for package in DEVICE_PROGRAMS:
+            run_go(source, "build", "-mod=mod", STAMP, "-o", folder, f"k8s.io/kubernetes/{package}")
+        build_runtime(folder)
+    return folder
 
 
 def prepare(folder: str, with_upstream: bool, with_crun: bool) -> str:

@@ -102,7 +102,8 @@ PREPARATION = {
     "tests/system/released/build pintle-kube": "upgrades cluster-life",
     "tests/interop/build-etcds build/etcds": "upgrades etcd slow",
     "tests/kube/tools/conformance --prepare --with-upstream":
-        "upgrades nodes recordings cgroup-v2 conformance upstream e2e*",
+        "upgrades recordings cgroup-v2 conformance upstream e2e*",
+    "tests/kube/tools/conformance --prepare-node": "nodes",
     "tests/kube/tools/conformance --prepare --with-crun": "upgrades e2e*",
     "tests/robustness/prepare": "robustness",
     "tests/kube/stock/run --prepare debian-13-docker.io": "stock-host",
