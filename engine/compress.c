@@ -12,8 +12,8 @@
 #define LEVEL 1
 /* For each large value, zstd first copies the dictionary's hash table, so that table is small. */
 #define HASH_LOG 14
-/* Few objects of Kubernetes have this size. Larger values get a level that looks for matches only at
- * every few bytes, and copies the rest as it is. */
+/* Few objects of Kubernetes have this size. Larger values may get a level that looks for matches
+ * only at every few bytes, and copies the rest as it is. */
 #define LARGE_BYTES (64u << 10)
 #define LARGE_LEVEL (-20)
 #define SAMPLE_BYTES 128u
@@ -104,10 +104,10 @@ static ZSTD_CCtx *create_compression(int level)
     return context;
 }
 
-size_t compress_value(struct slice value, uint8_t *out, size_t room)
+size_t compress_value(struct slice value, bool favours_speed, uint8_t *out, size_t room)
 {
     struct contexts *c = thread_contexts();
-    bool is_large = value.len >= LARGE_BYTES;
+    bool is_large = favours_speed && value.len >= LARGE_BYTES;
     ZSTD_CCtx **context = is_large ? &c->large_compression : &c->compression;
     if (*context == NULL) {
         *context = create_compression(is_large ? LARGE_LEVEL : LEVEL);

@@ -25,8 +25,9 @@
 bool compress_is_promising(struct slice value);
 
 /* Compress `value` into a zstd frame at `out`, and return the frame's length. Returns 0 if it does
- * not fit into `room` bytes. */
-size_t compress_value(struct slice value, uint8_t *out, size_t room);
+ * not fit into `room` bytes. With `favours_speed`, a large value takes half the time, and up to
+ * three times the space. */
+size_t compress_value(struct slice value, bool favours_speed, uint8_t *out, size_t room);
 
 /* The plain length that the frame's header states. ERR_CORRUPT if it states none, or more than
  * COMPRESS_BYTES_MAX. */

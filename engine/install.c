@@ -97,7 +97,7 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
         return record_append_received(c->to, key, value, c->compresses, ec);
     }
     uint64_t checksum = 0;
-    return record_append(c->to, key, value, c->compresses, &checksum, ec);
+    return record_append(c->to, key, value, c->compresses ? PACK_SMALL : PACK_NONE, &checksum, ec);
 }
 
 static void note_meta(struct copier *c, struct slice key, struct slice value)

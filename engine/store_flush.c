@@ -49,6 +49,17 @@ static enum err put_u64(struct engine *e, enum bucket bucket, const char *key, u
     return put(e, bucket, slice_str(key), slice_of(value, sizeof(value)), ec);
 }
 
+/* Speed may cost space only in the first half of the quota, so that overwriting the values of a store
+ * that fits never fills it. */
+static enum record_packing packing_of(struct engine *e)
+{
+    if (!engine_compresses(e)) {
+        return PACK_NONE;
+    }
+    int64_t size = atomic_load_explicit(&e->db_size_bytes, memory_order_relaxed);
+    return size < e->quota_bytes / 2 ? PACK_FAST : PACK_SMALL;
+}
+
 static inline enum err write_record(struct engine *e, struct rev rev, bool tombstone,
                                     struct slice kv, struct err_ctx *ec)
 {
@@ -56,8 +67,7 @@ static inline enum err write_record(struct engine *e, struct rev rev, bool tombs
     uint8_t key[RECORD_KEY_BYTES_MAX];
     struct slice k = slice_of(key, record_key_encode(key, rev, tombstone));
     uint64_t checksum = 0;
-    bool compresses = engine_compresses(e);
-    enum err err = record_append(b, k, kv, compresses, &checksum, ec);
+    enum err err = record_append(b, k, kv, packing_of(e), &checksum, ec);
     digest_add(&e->digest_history, rev.main, checksum);
     e->n_written++;
     return err;

@@ -153,7 +153,7 @@ static bool comes_back(struct slice record_key, struct slice body)
 /* As record_compress. *final_checksum is computed before the record is decompressed again, so bytes
  * that match it are known to decompress, even if memory was corrupted in between. */
 static struct buf *compress(struct slice record_key, struct slice kv, uint64_t checksum,
-                            uint64_t *final_checksum)
+                            bool favours_speed, uint64_t *final_checksum)
 {
     struct kv_view view;
     if (kv.len < COMPRESS_BYTES_MIN || kv.len >= COMPRESS_BYTES_MAX || kv_decode(kv, &view) != OK ||
@@ -161,7 +161,7 @@ static struct buf *compress(struct slice record_key, struct slice kv, uint64_t c
         return NULL;
     }
     uint8_t *frame = xalloc(view.value.len);
-    view.value = slice_of(frame, compress_value(view.value, frame, view.value.len));
+    view.value = slice_of(frame, compress_value(view.value, favours_speed, frame, view.value.len));
     struct buf *body = view.value.len > 0 ? encode_compressed(&view, kv.len, checksum) : NULL;
     free(frame);
     if (body == NULL) {
@@ -176,7 +176,7 @@ static struct buf *compress(struct slice record_key, struct slice kv, uint64_t c
 
 struct buf *record_compress(struct slice record_key, struct slice kv, uint64_t checksum)
 {
-    return compress(record_key, kv, checksum, &(uint64_t){0});
+    return compress(record_key, kv, checksum, false, &(uint64_t){0});
 }
 
 static enum err append(struct backend *b, struct slice record_key, struct slice body,
@@ -187,8 +187,8 @@ static enum err append(struct backend *b, struct slice record_key, struct slice 
     return b->ops->put(b, BUCKET_KEY, record_key, body, slice_of(sum, sizeof(sum)), true, ec);
 }
 
-enum err record_append(struct backend *b, struct slice record_key, struct slice kv, bool compresses,
-                       uint64_t *checksum, struct err_ctx *ec)
+enum err record_append(struct backend *b, struct slice record_key, struct slice kv,
+                       enum record_packing packing, uint64_t *checksum, struct err_ctx *ec)
 {
     if (kv.len > 0 && kv.data[0] <= RECORD_DICTIONARY_MAX) {
         return err_set(ec, ERR_CORRUPT, "a record that is no KeyValue");
@@ -196,7 +196,9 @@ enum err record_append(struct backend *b, struct slice record_key, struct slice 
     *checksum = record_sum(record_key, kv);
     uint64_t final_checksum = 0;
     struct buf *compressed =
-        compresses ? compress(record_key, kv, *checksum, &final_checksum) : NULL;
+        packing == PACK_NONE
+            ? NULL
+            : compress(record_key, kv, *checksum, packing == PACK_FAST, &final_checksum);
     if (compressed == NULL) {
         return append(b, record_key, kv, *checksum, ec);
     }
@@ -235,7 +237,8 @@ enum err record_append_copy(struct backend *b, struct slice record_key, struct s
     }
     RARE_IF(form == FORM_PLAIN, "a copy decompresses a record");
     uint64_t checksum = 0;
-    enum err e = record_append(b, record_key, kv, form == FORM_COMPRESSED, &checksum, ec);
+    enum record_packing packing = form == FORM_COMPRESSED ? PACK_SMALL : PACK_NONE;
+    enum err e = record_append(b, record_key, kv, packing, &checksum, ec);
     buf_unref(&hold);
     return e;
 }

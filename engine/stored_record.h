@@ -83,12 +83,16 @@ void record_count_savings(struct savings *total, int sign, struct slice stored);
  * KeyValue. */
 struct buf *record_compress(struct slice record_key, struct slice kv, uint64_t checksum);
 
-/* Append a record to the backend's open transaction, and compress it if `compresses` is set and
- * that pays. *checksum becomes that of the plain KeyValue. Errors: those of the backend;
+/* Whether a new record is compressed, and whether that favours space or speed (compress.h). */
+enum record_packing { PACK_NONE, PACK_SMALL, PACK_FAST };
+
+/* Append a record to the backend's open transaction, and compress it as `packing` says, if that
+ * pays. *checksum becomes that of the plain KeyValue. Errors: those of the backend;
  * ERR_CORRUPT if `kv` begins with a byte that no KeyValue begins with, and would be read back as a
  * compressed record. */
 MUST_CHECK enum err record_append(struct backend *b, struct slice record_key, struct slice kv,
-                                  bool compresses, uint64_t *checksum, struct err_ctx *ec);
+                                  enum record_packing packing, uint64_t *checksum,
+                                  struct err_ctx *ec);
 
 /* Verify and append a compressed record that another member has sent as it stores it. It is
  * decompressed unless `compresses` is set. Errors: those of the backend; ERR_CORRUPT. */

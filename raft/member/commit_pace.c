@@ -17,9 +17,11 @@ void commit_pace_changed(struct commit_pace *pace, const struct event_batch *bat
 bool commit_pace_applied(struct commit_pace *pace, uint64_t n_entries, size_t pending_bytes,
                          uint64_t now_ms)
 {
-    bool waits = (n_entries == pace->n_renewals && pending_bytes < COMMIT_RENEWALS_BYTES) ||
+    bool only_renews = n_entries == pace->n_renewals && pending_bytes < COMMIT_RENEWALS_BYTES;
+    bool waits = only_renews ||
                  (n_entries == pace->n_changes && pending_bytes < atomic_load(&pace->search_bytes));
-    uint64_t due_ms = pace->due_ms != 0 ? pace->due_ms : now_ms + COMMIT_RENEWALS_MS;
+    uint64_t due_ms = now_ms + (only_renews ? COMMIT_RENEWALS_MS : COMMIT_SEARCH_MS);
+    due_ms = pace->due_ms != 0 && pace->due_ms < due_ms ? pace->due_ms : due_ms;
     pace->n_renewals = pace->n_changes = 0;
     pace->due_ms = waits ? due_ms : 0;
     return !waits;

@@ -4,8 +4,8 @@
  *             writes ten times as much as the log does for one renewal. So if only such renewals
  *             are pending, the commit waits for a minute. Any other entry is committed within
  *             ENGINE_FLUSH_MS, with all before it.
- *             Changes of keys wait in the same way after a commit that had to search scattered free
- *             pages, until they amount to as many bytes as that search has written.
+ *             Changes of keys wait a few seconds after a commit that had to search scattered free
+ *             pages, or until they amount to as many bytes as that search has written.
  *             A sync of the log waits behind a commit's writes on the same disk. So under load,
  *             commits are kept as small as the disk can afford: the quicker its syncs, the smaller
  *             they are.
@@ -21,6 +21,7 @@
 #include "engine/watch.h"
 
 #define COMMIT_RENEWALS_MS 60000u
+#define COMMIT_SEARCH_MS 9000u /* short, because the log has the only copy meanwhile */
 #define COMMIT_RENEWALS_BYTES (256u << 10) /* this much pending data ends the wait */
 /* The smallest size that starts a commit early. Smaller commits would be wasteful, because each
  * rewrites about ten pages of the store's trees. */

@@ -147,7 +147,7 @@ static void a_snapshot_cannot_bring_a_compressed_record(void **state)
     struct backend *b = backend_mem_create();
     sample_init(&s, 1000, 1);
     assert_int_equal(b->ops->begin(b, NULL), OK);
-    assert_int_equal(record_append(b, s.key, buf_slice(s.body), false, &checksum, NULL),
+    assert_int_equal(record_append(b, s.key, buf_slice(s.body), PACK_NONE, &checksum, NULL),
                      ERR_CORRUPT);
     b->ops->close(&b);
     sample_deinit(&s);
@@ -359,6 +359,24 @@ static void a_plain_copy_that_reaches_its_limit_does_not_replace_the_store(void 
     fixture_deinit(&f);
 }
 
+/* The quick level leaves such text plain, because it has no entropy coder. */
+static void a_large_value_favours_speed_only_below_half_the_quota(void **state)
+{
+    (void)state;
+    struct fixture f;
+    init_compressing(&f, ON_MEMORY);
+    f.e->quota_bytes = 2 * MIB;
+    int64_t sizes[3] = {engine_backend_stats(f.e).in_use_bytes};
+    for (size_t i = 1; i < ARRAY_LEN(sizes); i++) {
+        put_value(&f, "key", MIB, 32);
+        fixture_flush(&f);
+        sizes[i] = engine_backend_stats(f.e).in_use_bytes;
+    }
+    assert_true(sizes[1] - sizes[0] >= MIB);
+    assert_true(sizes[2] - sizes[1] < MIB * 3 / 4);
+    fixture_deinit(&f);
+}
+
 static void the_quota_counts_an_eighth_of_the_plain_size(void **state)
 {
     struct fixture f;
@@ -527,6 +545,7 @@ int main(void)
         cmocka_unit_test(writes_see_the_plain_value),
         ON_BOTH(the_format_is_raised_only_while_a_record_is_compressed),
         cmocka_unit_test(the_plain_size_predicts_the_plain_file),
+        cmocka_unit_test(a_large_value_favours_speed_only_below_half_the_quota),
         ON_BOTH(the_quota_counts_an_eighth_of_the_plain_size),
         ON_BOTH(a_plain_copy_that_reaches_its_limit_does_not_replace_the_store),
         ON_BOTH(a_damaged_record_loses_one_value_and_no_conversion_hides_it),

@@ -154,8 +154,8 @@ static void changes_of_keys_wait_until_they_outweigh_the_search_for_free_pages(v
     struct commit_pace pace = {.search_bytes = 400000};
     commit_pace_changed(&pace, &changes);
     assert_false(commit_pace_applied(&pace, 1, 399999, 1));
-    assert_false(commit_pace_tick(&pace, COMMIT_RENEWALS_MS));
-    assert_true(commit_pace_tick(&pace, COMMIT_RENEWALS_MS + 1));
+    assert_false(commit_pace_tick(&pace, COMMIT_SEARCH_MS));
+    assert_true(commit_pace_tick(&pace, COMMIT_SEARCH_MS + 1));
     commit_pace_changed(&pace, &changes);
     assert_true(commit_pace_applied(&pace, 1, 400000, 1));
     commit_pace_changed(&pace, &changes);
