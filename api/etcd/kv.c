@@ -338,7 +338,7 @@ static void stream_filled(void *arg, enum err e)
 
 static void stream_charge(struct grpc_call *c, const struct range_stream *s)
 {
-    grpc_call_set_held_bytes(c, s->chunk.cap + s->other.len + engine_range_held_bytes(s->read));
+    grpc_call_set_held_bytes(c, s->chunk.cap + s->other.cap + engine_range_held_bytes(s->read));
 }
 
 static void stream_go_on(struct grpc_call *c)
