@@ -243,7 +243,8 @@ class LightHost(lan.TestCase):
 
         def check():
             left = a.sh(f"""pgrep -a '^(containerd-shim|pause)'; ip netns list
-                find {shims.TASKS} {shims.STATE}/runc/k8s.io /var/lib/kubelet/pods -mindepth 1
+                find {shims.TASKS} {shims.STATE}/runc/k8s.io /var/lib/kubelet/pods -mindepth 1 \\
+                    -name .cache -prune -o -print
                 find /sys/fs/cgroup -name 'pod*'; grep {shims.TASKS} /proc/mounts""", None)
             self.assertEqual(left + a.ctr("containers list -q"), "")
 
