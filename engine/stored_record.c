@@ -195,10 +195,9 @@ enum err record_append(struct backend *b, struct slice record_key, struct slice 
     }
     *checksum = record_sum(record_key, kv);
     uint64_t final_checksum = 0;
-    struct buf *compressed =
-        packing == PACK_NONE
-            ? NULL
-            : compress(record_key, kv, *checksum, packing == PACK_FAST, &final_checksum);
+    struct buf *compressed = packing == PACK_NONE ? NULL
+                                                  : compress(record_key, kv, *checksum,
+                                                             packing == PACK_FAST, &final_checksum);
     if (compressed == NULL) {
         return append(b, record_key, kv, *checksum, ec);
     }

@@ -21,7 +21,7 @@
 #include "engine/watch.h"
 
 #define COMMIT_RENEWALS_MS 60000u
-#define COMMIT_SEARCH_MS 9000u /* short, because the log has the only copy meanwhile */
+#define COMMIT_SEARCH_MS 9000u             /* short, because the log has the only copy meanwhile */
 #define COMMIT_RENEWALS_BYTES (256u << 10) /* this much pending data ends the wait */
 /* The smallest size that starts a commit early. Smaller commits would be wasteful, because each
  * rewrites about ten pages of the store's trees. */

@@ -270,9 +270,9 @@ struct rig *rig_create(void **state, size_t n_founders)
     f->configure = configure;
     f->port.restored = on_restored;
     ((struct backend_ops *)(uintptr_t)f->store.base.ops)->stats = store_stats;
-    r->transport =
-        (struct member_transport){on_send,   on_members_changed, active_since_ms,   ask_versions, r,
-                                  proposals, check_link,         on_leader_changed, NULL,         NULL};
+    r->transport = (struct member_transport){
+        on_send,   on_members_changed, active_since_ms,   ask_versions, r,
+        proposals, check_link,         on_leader_changed, NULL,         NULL};
     r->snapshots = backend_mem_disk_create();
     r->place = store_place_mem(r->snapshots);
     r->log_fd = memfd_create("log", MFD_CLOEXEC);

@@ -57,7 +57,8 @@ static struct savings write_original(const char *dir)
         uint8_t key[RECORD_KEY_BYTES_MAX];
         struct buf *record = record_of(i);
         assert_int_equal(
-            record_append(b, key_of(i, key), buf_slice(record), PACK_SMALL, &(uint64_t){0}, NULL), OK);
+            record_append(b, key_of(i, key), buf_slice(record), PACK_SMALL, &(uint64_t){0}, NULL),
+            OK);
         buf_unref(&record);
     }
     struct savings savings = b->ops->savings(b);
