@@ -88,6 +88,8 @@ class Custody(Case):
         self.wait_faults(b, "old-cas", "The replacement of the CAs is unfinished")
         old_scrape = self.scraper(b, old)
         new_scrape = self.scraper(b, self.application(b, "prometheus"))
+        # A member closes a connection that sends no request in its first ten seconds.
+        self.assertTrue(old_scrape() and new_scrape())
         down.stop()
         said = down.run("up", "--drop-old-cas", status=1)
         self.assertIn(f'still use the old CAs: "{old.user}".', said)
