@@ -105,7 +105,7 @@ struct lmdb_env *lmdb_env_unref(struct lmdb_env *env);
 MUST_CHECK enum err lmdb_free_lists(struct lmdb_env *env,
                                     bool (*each)(void *arg, const size_t *pages, size_t n),
                                     void *arg, struct err_ctx *ec);
-/* The lists of free pages that a commit has loaded, and therefore written anew. */
+/* The lists of free pages that a commit has loaded, and therefore rewritten. */
 struct lmdb_search {
     int64_t n_lists, bytes;
 };

@@ -22,7 +22,7 @@
 #define REWRITE_GAIN_PARTS 5
 /* An automatic defragmentation begins only if the disk has this much free space beyond the copy. */
 #define REWRITE_SPARE_BYTES (INT64_C(512) << 20)
-/* A compaction begins the wait anew if it has removed at least the size in use divided by this. That
+/* A compaction restarts the wait if it has removed at least the size in use divided by this. That
  * ends when all compactions together have removed that size multiplied by this. */
 #define REWRITE_BUSY_FACTOR 8
 #define REWRITE_WAIT_MS_MIN 5000u
