@@ -110,7 +110,7 @@ static void complete_fix(const struct diagnoser *d, struct fix *fix)
 {
     fix->hosts = copy_of(d->arena, fix->hosts);
     fix->names = copy_of(d->arena, fix->names);
-    bool is_here = fix->hosts != NULL && fix->hosts[1] == NULL && str_eq(fix->hosts[0], d->own);
+    bool is_here = string_list_count(fix->hosts) == 1 && str_eq(fix->hosts[0], d->own);
     fix->data_dir_flag = is_here ? d->facts->own.data_dir_flag : NULL;
 }
 
