@@ -111,14 +111,11 @@ static void check_pod(struct sim *s, const struct val *pod)
 {
     if (!val_has(pod, "spec.nodeName")) {
         SIM_EACH (node, s, nodes) {
-            sim_require(s, !safety_pod_fits(s, pod, node), pod, "a pod that fits is scheduled");
-        }
-        SIM_EACH (other, s, pods) {
-            sim_require(s,
-                        !str_starts(meta_name(pod), "big") || !val_has(other, "spec.nodeName") ||
-                            pod_has_ended(other) ||
-                            val_int(other, "spec.priority") >= val_int(pod, "spec.priority"),
-                        pod, "a pod does not wait for one of lower priority");
+            sim_require(s, !safety_pod_fits(s, pod, node, INT64_MIN), pod,
+                        "a pod that fits is scheduled");
+            /* Two schedulers can overfill a node so far that no preemption makes room. */
+            sim_require(s, !safety_pod_fits(s, pod, node, val_int(pod, "spec.priority")), pod,
+                        "a pod does not wait for one of lower priority");
         }
     } else {
         sim_require(s, sim_get(s, KUBE_RESOURCE(nodes), "", val_str(pod, "spec.nodeName")) != NULL,

@@ -19,11 +19,13 @@ static bool is_big(const struct val *pod)
     return str_starts(meta_name(pod), "big");
 }
 
-bool safety_pod_fits(struct sim *s, const struct val *pod, const struct val *node)
+bool safety_pod_fits(struct sim *s, const struct val *pod, const struct val *node,
+                     int64_t priority_min)
 {
     size_t n_big = 0;
     SIM_EACH (other, s, pods) {
         n_big += other != pod && is_big(other) && !pod_has_ended(other) &&
+                 val_int(other, "spec.priority") >= priority_min &&
                  val_str_is(other, "spec.nodeName", meta_name(node));
     }
     return pod_selects_node(pod, node) && (!is_big(pod) || n_big < SIM_BIG_PODS_ON_A_NODE);
@@ -122,7 +124,8 @@ static void check_pod(struct sim *s, const struct val *before, const struct val 
     }
     const struct val *node = sim_get(s, KUBE_RESOURCE(nodes), "", val_str(pod, "spec.nodeName"));
     if (node != NULL && !val_has(before, "spec.nodeName")) {
-        sim_require(s, safety_pod_fits(s, pod, node), pod, "a pod is bound to a node that fits");
+        sim_require(s, safety_pod_fits(s, pod, node, INT64_MIN), pod,
+                    "a pod is bound to a node that fits");
     }
 }
 

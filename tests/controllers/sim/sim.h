@@ -81,7 +81,9 @@ void faults_end(struct sim *s);
 /* safety.c */
 void safety_begin(struct sim *s);
 struct past *safety_past(struct sim *s, const char *key);
-bool safety_pod_fits(struct sim *s, const struct val *pod, const struct val *node);
+/* Whether the pod fits beside those pods of the node that have at least this priority. */
+bool safety_pod_fits(struct sim *s, const struct val *pod, const struct val *node,
+                     int64_t priority_min);
 /* Its pods that have not ended and are not being deleted. */
 int64_t safety_active_pods(struct sim *s, const struct val *owner);
 /* The object that an owner reference of `dependent` names, or NULL. */
