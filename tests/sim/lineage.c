@@ -255,11 +255,35 @@ void lineage_observe(struct node *n)
     }
 }
 
+/* Whether `n` was restored again from the start of the candidate's history, after it had helped to
+ * commit an entry that the candidate lacks. If the candidate never saw it run, that is an older
+ * image of its directory, which the mode --losses judges by whether a holder was reachable. */
+static bool is_unseen_roll_back(const struct node *n, const struct node *candidate)
+{
+    const struct sim_history *h = lineage_of(candidate);
+    if (n->history->source == NULL || h == n->history || h->start != n->history || !n->invited) {
+        return false;
+    }
+    for (uint64_t i = candidate->shadow.base + 1; i <= h->model.n; i++) {
+        uint64_t hash = h->model.log[i].hash;
+        if (!shadow_holds(&candidate->shadow, i, hash) &&
+            directory_shelf_holds(n->sim, n->id, i, hash)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void lineage_votes(struct node *n, uint64_t to)
 {
     const struct node *candidate = sim_node_of(n->sim, to);
     if (!has_mistakes(n->sim) || candidate == NULL) {
         return;
+    }
+    if (!n->sim->violated && is_unseen_roll_back(n, candidate)) {
+        n->sim->stats.unseen_roll_backs++;
+        n->sim->is_beyond_promises = true;
+        n->sim->violated = true;
     }
     const struct sim_history *h = n->heard[candidate->slot];
     /* The votes that damage took were given in another history, or in a founding that is over. */

@@ -98,7 +98,7 @@ static bool run_once(const struct options *o, uint64_t seed, uint64_t *hash, str
     }
     s->set.ranks = o->ranks;
     s->set.faults = o->faults != 0 ? o->faults : s->set.faults;
-    bool ok = sim_run(s);
+    bool ok = sim_run(s) || s->is_beyond_promises;
     if (!ok) {
         (void)fflush(stdout);
         fprintf(stderr, "VIOLATION %s\n", s->violation);

@@ -290,6 +290,7 @@ void mistakes_report(const struct stats *stats)
         {stats->refoundings, "histories founded again by empty members"},
         {stats->mounts, "earlier directories put back"},
         {stats->roll_backs, "outdated directories put back"},
+        {stats->unseen_roll_backs, "worlds ended by the vote of a member that was restored twice"},
         {stats->restores_of_all, "restores of all members"},
         {stats->restores_of_some, "restores of some members"},
         {stats->restores_mixed, "restores from different backups"},

@@ -413,7 +413,7 @@ struct stats {
     uint64_t paused_reads, paused_probes, paused_renewals, paused_checks, paused_growths, paused_shrinkings;
     uint64_t errands[N_ERRANDS];
     /* Mistakes that took effect, and what came of them. */
-    uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
+    uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs, unseen_roll_backs;
     uint64_t restores_of_all, restores_of_some, restores_mixed, restores_repeated, restored_histories;
     uint64_t clones, swaps, mixed_volumes;
     uint64_t meetings, adoptions, forks, advice_followed, false_removals, kept_histories;
@@ -432,6 +432,7 @@ struct sim {
     uint64_t trace_hash;
     bool trace;
     bool violated;
+    bool is_beyond_promises; /* the world has ended early, with `violated`, at a documented limit */
     char violation[1024];
     struct settings set;
     struct keys keys;
