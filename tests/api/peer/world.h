@@ -44,7 +44,7 @@ struct member {
     size_t n_flushes;
     /* The database that goes out, and the one that is expected. */
     uint64_t db_bytes;
-    uint64_t db_damage; /* this byte is read wrongly; UINT64_MAX: none */
+    _Atomic uint64_t db_damage; /* this byte is read wrongly; UINT64_MAX: none */
     uint64_t db_fail_at;
     /* Under the lock. */
     size_t n_open_snapshots, n_syncs;
