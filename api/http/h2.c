@@ -8,8 +8,6 @@
  * limits know neither a rate for all frames (CVE-2019-9512 and its kin) nor streams that it had to
  * reset itself because of what the peer sent; its bound of resets (CVE-2023-44487) is far above
  * ours, that of CONTINUATIONs (CVE-2024-28182) is set to ours.
- *
- * The ping policy and its numbers are grpc-go's (internal/transport/http2_server.go).
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -289,25 +287,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 
 static void ping_received(struct conn *c, const nghttp2_ping *ping)
 {
-    struct h2 *h = c->h2;
     if ((ping->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
         h2_ping_answered(c, ping->opaque_data);
-        return;
-    }
-    if (c->hub->cfg->h2 == NULL || (c->secure && c->hub->cfg->any_pings_over_tls)) {
-        return; /* only a gRPC server has a ping policy; floods are bounded as chatter */
-    }
-    uint64_t now = loop_now_ms(c->hub->loop);
-    uint64_t apart = h->n_streams == 0 ? H2_IDLE_PING_MS : c->hub->cfg->keepalive_min_ms;
-    if (h->reset_strikes) {
-        h->reset_strikes = false;
-        h->strikes = 0;
-    } else if (h->ping_seen && now < h->last_ping_ms + apart) {
-        h->strikes++;
-    }
-    h->ping_seen = true;
-    h->last_ping_ms = now;
-    if (h->strikes > H2_PING_STRIKES_MAX) {
+    } else if (!h2_ping_received(c, ping->opaque_data)) {
         calm_down(c, "too_many_pings");
     }
 }
@@ -393,6 +375,7 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
         return 0;
     }
     c->h2->reset_strikes = true;
+    h2_ping_review(c, frame->hd.length);
     earn(&c->h2->chatter, 3, H2_CHATTER_BURST);
     struct h2_stream *s = find(session, c->h2, frame->hd.stream_id);
     if (s != NULL) {
@@ -489,6 +472,7 @@ void h2_options_create(struct hub *h)
     nghttp2_option *o = h->h2_option;
     h2_library_lift_limits(o);
     nghttp2_option_set_no_closed_streams(o, 1);
+    nghttp2_option_set_no_auto_ping_ack(o, 1);
     /* Go's clients put whole URLs into :authority, which strict checking refuses; what matters of a
      * request's head is checked where it is used. */
     nghttp2_option_set_no_http_messaging(o, 1);

@@ -26,6 +26,9 @@ void h2_rearm(struct conn *c)
     } else if (cfg->keepalive_interval_ms != 0) {
         at = sooner(at, h->last_read_ms + cfg->keepalive_interval_ms);
     }
+    if (h->holds_ping) {
+        at = sooner(at, h->ping_hold_until_ms);
+    }
     if (h->goaway == GOAWAY_NOTICE) {
         at = sooner(at, h->goaway_ms + H2_GOAWAY_MS);
     }
@@ -126,6 +129,7 @@ void h2_timer(struct conn *c)
         (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, NULL);
         conn_mark_dirty(c);
     }
+    h2_ping_review(c, 0);
     if (h->goaway == GOAWAY_NOTICE && now >= h->goaway_ms + H2_GOAWAY_MS) {
         final_goaway(c);
     }

@@ -1,7 +1,8 @@
 /* h2_session.h - the private state of an HTTP/2 session.
  *
- * What        The state that the frames (h2.c) and the timer (h2_lifetime.c) share.
- * Callers     those two files.
+ * What        The state that the frames (h2.c), the pings (h2_ping.c) and the timer
+ *             (h2_lifetime.c) share.
+ * Callers     those three files.
  * Thread      the connection's loop.
  */
 #ifndef API_HTTP_H2_SESSION_H
@@ -33,6 +34,11 @@ struct h2 {
     bool reset_strikes; /* we sent HEADERS or DATA since the last ping, which clears `strikes` */
     bool ping_out;      /* a keepalive ping waits for its answer */
     bool ping_seen;     /* last_ping_ms is set */
+    /* A ping for grpc-go's bandwidth estimate is unanswered. Such a ping waits until so many more
+     * bytes are sent, or until that time. */
+    bool holds_ping;
+    size_t ping_hold_bytes;
+    uint64_t ping_hold_until_ms;
     enum goaway goaway;
     bool calmed; /* the client flooded us, and was sent GOAWAY with ENHANCE_YOUR_CALM */
     /* Pings that came too soon after the one before. Too many end the connection, as in grpc-go. */
@@ -66,5 +72,9 @@ struct h2 {
 /* Sets the connection's timer again. Call it after one of the deadlines has changed. */
 void h2_rearm(struct conn *c);
 void h2_ping_answered(struct conn *c, const uint8_t data[8]);
+/* Answers the client's ping, now or later. Returns false if the client has sent too many. */
+bool h2_ping_received(struct conn *c, const uint8_t data[8]);
+/* Counts the bytes of a frame that was sent, and answers the held ping if that is due. */
+void h2_ping_review(struct conn *c, size_t sent_bytes);
 
 #endif

@@ -85,6 +85,9 @@
 #define H2_SILENT_POLL_MS 100u  /* a connection that gets no SETTINGS asks this often whether the server is ready */
 #define H2_GOAWAY_MS                                                                               \
     1000u /* between the shutdown notice and the final GOAWAY, when its ping stays away */
+/* grpc-go's pings for its bandwidth estimate get one answer in so many bytes, or in that time. */
+#define H2_BANDWIDTH_PING_BYTES (16u << 10)
+#define H2_BANDWIDTH_PING_MS 1000u
 #define H2_PING_STRIKES_MAX 2u   /* as grpc-go: one more ends the connection */
 #define H2_IDLE_PING_MS 7200000u /* without streams a ping may come this often, as grpc-go */
 

@@ -78,6 +78,70 @@ static void test_what_we_send_forgives_pings(void **state)
     assert_false(w->goaway);
 }
 
+/* As grpc-go does when data has arrived. */
+static void ping_for_bandwidth(struct world *w)
+{
+    static const uint8_t data[8] = {2, 4, 16, 16, 9, 14, 7, 7};
+    (void)world_call(w, "/t.S/Echo", "x");
+    assert_int_equal(nghttp2_submit_ping(w->client, 0, data), 0);
+    world_turn(w);
+}
+
+static void test_bandwidth_ping_of_a_busy_client_waits_for_its_time(void **state)
+{
+    struct world *w = *state;
+    ping_for_bandwidth(w);
+    assert_int_equal(w->n_ping_acks, 1);
+    ping_for_bandwidth(w);
+    loop_skip(w->loop, H2_BANDWIDTH_PING_MS - 1);
+    world_turn(w);
+    assert_int_equal(w->n_ping_acks, 1);
+    ping(w, 1); /* a keepalive ping does not wait behind it */
+    assert_int_equal(w->n_ping_acks, 2);
+    loop_skip(w->loop, 1);
+    world_turn(w);
+    assert_int_equal(w->n_ping_acks, 3);
+    loop_skip(w->loop, H2_BANDWIDTH_PING_MS);
+    ping_for_bandwidth(w);
+    assert_int_equal(w->n_ping_acks, 4);
+    assert_false(w->goaway);
+}
+
+static void send_much(struct world *w)
+{
+    static const uint8_t message[1024];
+    uint8_t frame[sizeof(message) + 5];
+    size_t len = world_frame(frame, message, sizeof(message));
+    for (unsigned i = 0; i < H2_BANDWIDTH_PING_BYTES / sizeof(message); i++) {
+        (void)world_request(w, "/t.S/Echo", NULL, 0, frame, len, false);
+        world_turn(w);
+    }
+}
+
+static void test_bandwidth_ping_does_not_wait_when_much_is_sent(void **state)
+{
+    struct world *w = *state;
+    ping_for_bandwidth(w);
+    ping_for_bandwidth(w);
+    assert_int_equal(w->n_ping_acks, 1);
+    send_much(w);
+    assert_int_equal(w->n_ping_acks, 2);
+    send_much(w);
+    ping_for_bandwidth(w);
+    assert_int_equal(w->n_ping_acks, 3);
+}
+
+static void test_second_bandwidth_ping_is_not_lost(void **state)
+{
+    struct world *w = *state;
+    for (unsigned i = 0; i < 5; i++) {
+        ping_for_bandwidth(w);
+    }
+    loop_skip(w->loop, H2_BANDWIDTH_PING_MS);
+    world_turn(w);
+    assert_int_equal(w->n_ping_acks, 5);
+}
+
 static void test_server_pings_the_silent_and_cuts_the_dead(void **state)
 {
     (void)state;
@@ -565,6 +629,9 @@ int main(void)
         WORLD_TEST(test_patient_pings_with_a_stream_are_fine),
         WORLD_TEST(test_pings_without_streams_need_two_hours),
         WORLD_TEST(test_what_we_send_forgives_pings),
+        WORLD_TEST(test_bandwidth_ping_of_a_busy_client_waits_for_its_time),
+        WORLD_TEST(test_bandwidth_ping_does_not_wait_when_much_is_sent),
+        WORLD_TEST(test_second_bandwidth_ping_is_not_lost),
         cmocka_unit_test(test_server_pings_the_silent_and_cuts_the_dead),
         WORLD_TEST(test_connection_must_say_what_it_is),
         WORLD_TEST(test_unfinished_header_block_has_a_deadline),
