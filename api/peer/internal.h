@@ -16,6 +16,7 @@
 #include "api/peer/limits.h"
 #include "api/peer/net.h"
 #include "api/peer/transport.h"
+#include "base/dict.h"
 #include "base/log.h"
 #include "raft/peer/codec.h"
 #include "raft/peer/link.h"
@@ -57,7 +58,7 @@ struct peer {
     struct peer_conn *conns; /* owned */
     struct stream_out *message_stream; /* one of those, while it is attached */
     TAILQ_HEAD(, peer_question) asked; /* on that stream and unanswered, by ascending id */
-    size_t n_asked;
+    struct dict asked_by_id;           /* the same questions */
     struct loop_timer asked_timer;     /* is set while any is, and not later than the first one's late_ms */
     struct probe *probe;     /* owned; NULL for strangers */
     struct peer_metrics metrics; /* all NULL without a registry */

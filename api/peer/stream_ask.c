@@ -11,10 +11,15 @@
 
 #define ROOM_POLL_MS 2u
 
+static struct slice key_of(const uint64_t *id)
+{
+    return slice_of(id, sizeof(*id));
+}
+
 static void leave_stream(struct peer *p, struct peer_question *q)
 {
     TAILQ_REMOVE(&p->asked, q, link);
-    p->n_asked--;
+    (void)dict_remove(&p->asked_by_id, key_of(&q->id));
 }
 
 static void ask_again(struct peer *p, struct peer_question *q)
@@ -49,7 +54,7 @@ static bool send_exchange(struct peer *p, uint32_t kind, const struct peer_excha
 bool stream_ask(struct peer_transport *t, struct peer_question *q)
 {
     struct peer *p = peer_find(t, q->member);
-    if (p == NULL || p->extras < PEER_EXTRAS_QUESTIONS || p->n_asked == STREAM_ASKS_MAX) {
+    if (p == NULL || p->extras < PEER_EXTRAS_QUESTIONS || p->asked_by_id.n == STREAM_ASKS_MAX) {
         return false;
     }
     struct link_info info;
@@ -62,7 +67,8 @@ bool stream_ask(struct peer_transport *t, struct peer_question *q)
     q->id = x.id;
     q->late_ms = loop_now_ms(t->cfg.loop) + MIN(t->cfg.election_ms, q->timeout_ms) / 2;
     TAILQ_INSERT_TAIL(&p->asked, q, link);
-    if (p->n_asked++ == 0) {
+    (void)dict_put(&p->asked_by_id, key_of(&q->id), q);
+    if (p->asked_by_id.n == 1) {
         p->asked_timer.fire = on_late;
         loop_timer_set(t->cfg.loop, &p->asked_timer, q->late_ms);
     }
@@ -74,17 +80,14 @@ void stream_ask_again(struct peer *p)
     while (!TAILQ_EMPTY(&p->asked)) {
         ask_again(p, TAILQ_FIRST(&p->asked));
     }
+    dict_deinit(&p->asked_by_id);
     loop_timer_clear(p->t->cfg.loop, &p->asked_timer);
 }
 
-/* Answers mostly come in the order of the questions, so the search is short. */
 static void take_answer(struct peer *p, const struct peer_exchange *x)
 {
-    struct peer_question *q = TAILQ_FIRST(&p->asked);
-    while (q != NULL && q->id < x->id) {
-        q = TAILQ_NEXT(q, link);
-    }
-    if (q != NULL && q->id == x->id) {
+    struct peer_question *q = dict_get(&p->asked_by_id, key_of(&x->id));
+    if (q != NULL) {
         leave_stream(p, q);
         q->status = x->status;
         bytes_add(&q->answer, x->body.data, x->body.len);

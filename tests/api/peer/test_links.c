@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#include "api/peer/limits.h"
+#include "base/assert.h"
 #include "base/mem.h"
 #include "tests/api/peer/world.h"
 
@@ -435,6 +437,111 @@ static void test_brief_questions_go_on_the_stream_or_else_as_requests(void **sta
     world_close(w);
 }
 
+static void wait_answers(struct node *n, size_t count)
+{
+    wait_at_least(n, &n->m.n_versions, count, "answers");
+}
+
+/* Questions that begin in one turn of the loop, so that no timer comes between them. */
+struct crowd {
+    struct loop_item item;
+    struct node *node;
+    size_t n;
+    struct peer_question questions[];
+};
+
+static struct peer_question *crowd_add(struct crowd *c, const char *path, size_t n, bool is_brief, uint32_t timeout_ms)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct peer_question *q = &c->questions[c->n++];
+        *q = (struct peer_question){.member = 0xa1, .method = "POST", .content_type = "a/b", .authorization = "token", .timeout_ms = timeout_ms,
+                                    .is_brief = is_brief, .loop = c->node->loop, .answered = on_answered, .arg = c->node};
+        (void)snprintf(q->path, sizeof(q->path), "%s", path);
+    }
+    return &c->questions[c->n - 1];
+}
+
+static void crowd_ask(struct loop *l, struct loop_item *item)
+{
+    (void)l;
+    struct crowd *c = CONTAINER_OF(item, struct crowd, item);
+    for (size_t i = 0; i < c->n; i++) {
+        peer_ask_member(c->node->t, &c->questions[i]);
+    }
+}
+
+static struct crowd *crowd_create(struct node *n, size_t n_max)
+{
+    struct crowd *c = xcalloc(1, sizeof(*c) + n_max * sizeof(c->questions[0]));
+    c->item.run = crowd_ask;
+    c->node = n;
+    return c;
+}
+
+static void crowd_destroy(struct crowd *c)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        bytes_deinit(&c->questions[i].answer);
+    }
+    free(c);
+}
+
+static void test_full_stream_leaves_few_requests_and_refuses_the_rest(void **state)
+{
+    (void)state;
+    struct world *w = world_open(2);
+    connect_all(w);
+    struct crowd *c = crowd_create(&w->nodes[0], STREAM_ASKS_MAX + BRIEF_ASKS_MAX + 1);
+    (void)crowd_add(c, "/never", STREAM_ASKS_MAX - 1, true, 600000);
+    const struct peer_question *last_on_stream = crowd_add(c, "/quick", 1, true, 600000);
+    const struct peer_question *last_request = crowd_add(c, "/never", BRIEF_ASKS_MAX, true, 600000);
+    const struct peer_question *refused = crowd_add(c, "/quick", 1, true, 600000);
+    loop_post(c->node->loop, &c->item);
+    wait_answers(c->node, 2);
+    assert_int_equal(last_on_stream->status, 202);
+    assert_int_equal(refused->err, ERR_LIMIT);
+    node_down(w, 1);
+    wait_answers(c->node, c->n);
+    assert_int_equal(last_request->err, ERR_IO);
+    node_down(w, 0);
+    assert_int_equal(c->node->m.n_versions, c->n); /* none was answered twice */
+    crowd_destroy(c);
+    world_close(w);
+}
+
+static void test_late_question_waits_for_room_among_the_requests(void **state)
+{
+    (void)state;
+    struct world *w = world_open(2);
+    connect_all(w);
+    struct crowd *c = crowd_create(&w->nodes[0], BRIEF_ASKS_MAX + 2);
+    (void)crowd_add(c, "/never", BRIEF_ASKS_MAX, false, 800); /* longer than a question's 500 ms on the stream */
+    const struct peer_question *hurried = crowd_add(c, "/never", 1, true, 20);
+    const struct peer_question *patient = crowd_add(c, "/echo", 1, true, 600000);
+    loop_post(c->node->loop, &c->item);
+    wait_answers(c->node, c->n);
+    assert_int_not_equal(hurried->err, OK);
+    assert_int_equal(patient->err, OK);
+    assert_int_equal(patient->status, 201);
+    crowd_destroy(c);
+    world_close(w);
+}
+
+static void test_alarm_rings_each_time_that_it_is_set(void **state)
+{
+    (void)state;
+    struct world *w = world_open(1);
+    struct node *n = &w->nodes[0];
+    const struct member_transport *table = peer_transport_table(n->t);
+    for (size_t i = 1; i <= 3; i++) {
+        table->set_alarm(table->arg, 2000000);
+        wait_news(n, n->i, LINK_NEWS_ALARM, i);
+    }
+    node_down(w, 0);
+    assert_int_equal(news_count(n, n->i, LINK_NEWS_ALARM), 3);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -454,6 +561,9 @@ int main(void)
         cmocka_unit_test(test_lowest_version),
         cmocka_unit_test(test_questions),
         cmocka_unit_test(test_brief_questions_go_on_the_stream_or_else_as_requests),
+        cmocka_unit_test(test_full_stream_leaves_few_requests_and_refuses_the_rest),
+        cmocka_unit_test(test_late_question_waits_for_room_among_the_requests),
+        cmocka_unit_test(test_alarm_rings_each_time_that_it_is_set),
         cmocka_unit_test(test_question_to_a_former_leader_is_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -91,6 +91,7 @@ void member_receive(struct member *m, struct raft_message *message)
 
 void member_link_news(struct member *m, uint64_t id, enum link_news news)
 {
+    id = news == LINK_NEWS_ALARM ? m->node->id : id; /* it counts as news about the member itself */
     if (number_of(id) >= NODES_MAX) {
         return;
     }
@@ -400,7 +401,7 @@ void wait_for(struct node *n, bool (*holds)(struct node *n))
     assert_true(ok);
 }
 
-static void wait_at_least(struct node *n, const size_t *value, size_t count, const char *what)
+void wait_at_least(struct node *n, const size_t *value, size_t count, const char *what)
 {
     struct timespec until;
     (void)clock_gettime(CLOCK_REALTIME, &until);
@@ -425,7 +426,7 @@ void wait_received(struct node *n, enum raft_message_type type, size_t count)
 void wait_news(struct node *n, unsigned about, enum link_news news, size_t count)
 {
     static const char *const names[NEWS_KINDS] = {"unreachable", "delivered", "failed", "gone", "active", "removed"};
-    wait_at_least(n, &n->m.news[about][news], count, names[news]);
+    wait_at_least(n, &n->m.news[about][news], count, news == LINK_NEWS_ALARM ? "alarm" : names[news]);
 }
 
 size_t news_count(struct node *n, unsigned about, enum link_news news)

@@ -13,7 +13,7 @@
 
 #define NODES_MAX 4u
 #define CLUSTER 0xc1u
-#define NEWS_KINDS 10u
+#define NEWS_KINDS (LINK_NEWS_ALARM + 1u)
 #define TYPES 32u
 #define WAIT_S 30 /* for anything; a failure beyond */
 
@@ -98,6 +98,7 @@ void send_one(struct node *n, struct raft_message *m);
 /* Wait until it holds; fails the test after WAIT_S. */
 void wait_received(struct node *n, enum raft_message_type type, size_t count);
 void wait_news(struct node *n, unsigned about, enum link_news news, size_t count);
+void wait_at_least(struct node *n, const size_t *value, size_t count, const char *what); /* `value` is under the lock */
 size_t news_count(struct node *n, unsigned about, enum link_news news);
 void wait_active(struct world *w, unsigned from, unsigned to);
 void wait_streams(struct world *w, unsigned from, unsigned to); /* all four are up */
