@@ -32,6 +32,7 @@
 struct world {
     struct task_pool *tasks;
     struct task *task;
+    struct store_port *port;
     struct store *local, *remote;
     struct store *store; /* under test */
     struct store_call call;
@@ -276,6 +277,17 @@ static void compaction_ends_old_reads_and_watches(void **state)
     EVENTUALLY(w, w->compact_revision == old + 1);
 }
 
+/* By that, a follower asks its leader to tell it of each commit at once. */
+static void the_port_tells_the_member_whether_it_has_watchers(void **state)
+{
+    struct world *w = *state;
+    EVENTUALLY(w, !w->port->member_port.has_watchers);
+    watch_from(w, put(w, "a", "1") + 1);
+    EVENTUALLY(w, w->port->member_port.has_watchers);
+    store_watch_close(&w->watch);
+    EVENTUALLY(w, !w->port->member_port.has_watchers);
+}
+
 static void a_watch_can_pause_and_close_in_its_callback(void **state)
 {
     struct world *w = *state;
@@ -445,6 +457,7 @@ static void run_groups(struct task *task, void *arg)
         TEST(a_key_ends_with_its_lease),
         TEST(only_the_member_of_this_process_renews_a_lease),
         TEST(compaction_ends_old_reads_and_watches),
+        TEST(the_port_tells_the_member_whether_it_has_watchers),
         TEST(a_watch_can_pause_and_close_in_its_callback),
         TEST(the_own_member_reads_only_the_chosen_previous_values),
         TEST(progress_comes_after_the_events_it_covers),
@@ -470,6 +483,7 @@ static void start(void *arg, struct store_port *port)
     const struct store_remote_config config = {.endpoints = endpoints};
     struct world *w = arg;
     w->tasks = task_pool_create(port->loop);
+    w->port = port;
     w->local = store_local_create(port);
     ASSERT(store_remote_create(port->loop, &config, &w->remote, NULL) == OK);
     (void)task_start(w->tasks, run_groups, w);
