@@ -230,7 +230,7 @@ struct raft_read {  /* a read request at the leader */
     uint64_t from;  /* RAFT_NONE or this member: answered by a raft_read_state */
     uint64_t index; /* committed when it came */
     /* The asker, if its question confirms this leader for this one read; else RAFT_NONE. */
-    uint64_t witness;
+    uint64_t confirming_asker;
     struct buf *context;
 };
 
@@ -425,7 +425,7 @@ void raft_release_pending_reads(struct raft *r);
 /* `p` has answered a heartbeat that carried `position`. */
 void raft_confirm_reads(struct raft *r, struct raft_progress *p, uint64_t position);
 /* The log_term for a question that this follower sends to its leader. */
-uint64_t raft_read_stamp(const struct raft *r, const struct raft_message *question);
+uint64_t raft_question_term(const struct raft *r, const struct raft_message *question);
 void raft_reset_reads(struct raft *r);
 /* The number that a heartbeat carries so that its answer confirms what waits; false: nothing. */
 bool raft_read_position(const struct raft *r, uint64_t *out);

@@ -255,7 +255,7 @@ static void forward(struct raft *r, const struct raft_message *m)
     struct raft_message *copy = raft_message_copy(m);
     copy->to = r->leader;
     if (m->type == RAFT_MSG_READ_INDEX) {
-        copy->log_term = raft_read_stamp(r, m);
+        copy->log_term = raft_question_term(r, m);
     }
     raft_send(r, copy);
 }

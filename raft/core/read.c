@@ -110,7 +110,7 @@ bool raft_read_position(const struct raft *r, uint64_t *out)
     return true;
 }
 
-uint64_t raft_read_stamp(const struct raft *r, const struct raft_message *question)
+uint64_t raft_question_term(const struct raft *r, const struct raft_message *question)
 {
     /* The term of a member that may have lost data says nothing about its votes. */
     bool is_sound = r->doubt.kind == RAFT_DOUBT_NONE && !r->positions.asks && r->lost_index == 0;
@@ -132,21 +132,21 @@ static uint64_t next_position(const struct raft *r)
 struct poll {
     const struct raft *raft;
     uint64_t position;
-    uint64_t witness;
+    uint64_t asker; /* the read's confirming_asker */
 };
 
 static enum raft_ballot has_confirmed(const void *arg, uint64_t id)
 {
     const struct poll *poll = arg;
     const struct raft *r = poll->raft;
-    bool is_witness = id == poll->witness && !is_joint(r);
+    bool is_asker = id == poll->asker && !is_joint(r);
     bool has_answered = raft_tracker_get(&r->tracker, id)->read_ack >= poll->position;
-    return id == r->id || is_witness || has_answered ? RAFT_BALLOT_YES : RAFT_BALLOT_NONE;
+    return id == r->id || is_asker || has_answered ? RAFT_BALLOT_YES : RAFT_BALLOT_NONE;
 }
 
-static bool is_confirmed(const struct raft *r, uint64_t position, uint64_t witness)
+static bool is_confirmed(const struct raft *r, uint64_t position, uint64_t asker)
 {
-    const struct poll poll = {r, position, witness};
+    const struct poll poll = {r, position, asker};
     const struct raft_conf_state *conf = &r->tracker.conf;
     return raft_joint_vote(&conf->voters, &conf->voters_outgoing,
                            (struct raft_ballots){&poll, has_confirmed}) == RAFT_VOTE_WON;
@@ -162,10 +162,10 @@ static bool is_unasked(const struct raft *r, const struct raft_progress *p)
 
 /* Asks as many voters as the youngest read still needs. It takes those that last answered in time,
  * so that a slow or silent one delays one read, and not each. */
-static void ask_majority(struct raft *r, uint64_t witness)
+static void ask_majority(struct raft *r, uint64_t asker)
 {
     const struct raft_ids *voters = &r->tracker.conf.voters;
-    const struct poll poll = {r, next_position(r) - 1, witness};
+    const struct poll poll = {r, next_position(r) - 1, asker};
     size_t n_sure = 0;
     for (size_t i = 0; i < voters->n; i++) {
         n_sure += has_confirmed(&poll, voters->id[i]) == RAFT_BALLOT_YES;
@@ -173,7 +173,7 @@ static void ask_majority(struct raft *r, uint64_t witness)
     for (size_t n = n_sure; n <= voters->n / 2; n++) {
         struct raft_progress *best = NULL;
         for (struct raft_progress *p = r->tracker.p; p < r->tracker.p + r->tracker.n; p++) {
-            if (is_unasked(r, p) && p->id != witness &&
+            if (is_unasked(r, p) && p->id != asker &&
                 (best == NULL || p->read_helped > best->read_helped)) {
                 best = p;
             }
@@ -188,7 +188,7 @@ static void ask_majority(struct raft *r, uint64_t witness)
 static bool begin_read(struct raft *r, struct raft_read read)
 {
     read.index = r->log.committed;
-    if (r->config.lease_reads || is_confirmed(r, next_position(r), read.witness)) {
+    if (r->config.lease_reads || is_confirmed(r, next_position(r), read.confirming_asker)) {
         respond(r, read.from, read.index, read.context);
         buf_unref(&read.context);
         return false;
@@ -207,7 +207,8 @@ enum err raft_lead_read(struct raft *r, const struct raft_message *m)
     struct buf *context = m->entries[0].data;
     const struct raft_read read = {
         .from = m->from,
-        .witness = r->config.saves_messages && m->log_term == r->term ? m->from : RAFT_NONE,
+        .confirming_asker =
+            r->config.saves_messages && m->log_term == r->term ? m->from : RAFT_NONE,
         .context = context == NULL ? NULL : buf_ref(context),
     };
     if (!committed_in_term(r)) {
@@ -216,7 +217,7 @@ enum err raft_lead_read(struct raft *r, const struct raft_message *m)
     } else if (!begin_read(r, read)) {
         return OK;
     } else if (r->config.saves_messages && !is_joint(r)) {
-        ask_majority(r, read.witness);
+        ask_majority(r, read.confirming_asker);
     } else {
         raft_broadcast_heartbeat(r);
     }
@@ -244,7 +245,7 @@ void raft_confirm_reads(struct raft *r, struct raft_progress *p, uint64_t positi
         p->read_helped = position > r->confirmed_reads ? position : p->read_helped;
     }
     while (r->reads.n > 0 &&
-           is_confirmed(r, r->confirmed_reads + 1, r->reads.v[r->reads.head].witness)) {
+           is_confirmed(r, r->confirmed_reads + 1, r->reads.v[r->reads.head].confirming_asker)) {
         struct raft_read read = pop(&r->reads);
         r->confirmed_reads++;
         respond(r, read.from, read.index, read.context);

@@ -22,7 +22,7 @@ void act_queue(struct member *m, struct raft_message *message)
         return;
     }
     health_stamp(m, message);
-    defer_stamp(m, message);
+    defer_mark_idle(m, message);
     history_stamp(m, message);
     if (m->n_out == m->out_cap) {
         m->out_cap = m->out_cap == 0 ? 64 : 2 * m->out_cap;

@@ -38,7 +38,7 @@ static bool waits_for_commits(const struct member *m)
     return waits;
 }
 
-void defer_stamp(const struct member *m, struct raft_message *message)
+void defer_mark_idle(const struct member *m, struct raft_message *message)
 {
     if (message->type == RAFT_MSG_APP_RESP && !message->reject && !waits_for_commits(m)) {
         message->reject_hint = RAFT_HINT_IDLE;

@@ -22,6 +22,6 @@ struct deferral {
 /* Call it once a turn, after act. */
 void defer_turn(struct member *m);
 /* Tells the leader in an outgoing acknowledgement whether its commit notices may wait. */
-void defer_stamp(const struct member *m, struct raft_message *message);
+void defer_mark_idle(const struct member *m, struct raft_message *message);
 
 #endif
