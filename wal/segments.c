@@ -11,12 +11,12 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/rare.h"
 
-#define FILL_STEP_PAGES (WAL_FILL_STEP_BYTES / WAL_PAGE_BYTES)
 static const uint8_t zero_page[WAL_PAGE_BYTES];
 
 struct wal *wal_alloc(const struct wal_config *cfg)
@@ -307,19 +307,28 @@ static bool fill_wanted(const struct wal *w, uint64_t filled, uint64_t offset)
            (target - filled >= WAL_FILL_STEP_BYTES || target == w->segment_bytes);
 }
 
+static enum err write_zeroes(struct vfs_file *f, uint64_t from, uint64_t to, struct err_ctx *ec)
+{
+    enum err e = OK;
+    while (e == OK && from < to) {
+        struct iovec iov[WAL_FILL_WRITE_PAGES];
+        uint64_t offset = from;
+        int n = 0;
+        while (n < (int)WAL_FILL_WRITE_PAGES && from < to) {
+            size_t len = (size_t)MIN(to - from, WAL_PAGE_BYTES);
+            iov[n++] = (struct iovec){(void *)(uintptr_t)zero_page, len};
+            from += len;
+        }
+        e = f->ops->pwritev(f, iov, n, offset, ec);
+    }
+    return e;
+}
+
 static enum err fill_step(struct wal *w, struct vfs_file *f, uint64_t *filled, uint64_t offset,
                           struct err_ctx *ec)
 {
-    uint64_t left = fill_target(w, offset) - *filled;
-    struct iovec iov[FILL_STEP_PAGES];
-    uint64_t bytes = 0;
-    int n = 0;
-    while (n < (int)FILL_STEP_PAGES && bytes < left) {
-        size_t len = left - bytes < WAL_PAGE_BYTES ? (size_t)(left - bytes) : WAL_PAGE_BYTES;
-        iov[n++] = (struct iovec){(void *)(uintptr_t)zero_page, len};
-        bytes += len;
-    }
-    enum err e = f->ops->pwritev(f, iov, n, *filled, ec);
+    uint64_t bytes = MIN(fill_target(w, offset) - *filled, WAL_FILL_STEP_BYTES);
+    enum err e = write_zeroes(f, *filled, *filled + bytes, ec);
     if (e == ERR_NO_DISK) {
         w->prepare_refused = true;
     }

@@ -22,6 +22,9 @@
 #define WAL_SPARES_MAX 2u                         /* released segments kept for writing again */
 /* zeroes written and synced by one wal_prepare */
 #define WAL_FILL_STEP_BYTES THRESHOLD(256u * 1024u, 4096u)
+/* Linux caches one write in one folio if it can, and ext4 then visits all of the folio's blocks for
+ * each batch that is written into it, and again for its sync. So the zeroes go in small writes. */
+#define WAL_FILL_WRITE_PAGES 16u
 /* zeroes kept ready before the end of the log */
 #define WAL_FILL_AHEAD_BYTES THRESHOLD(4u * 1024u * 1024u, 8192u)
 /* While the recent batches are larger than this on average, no zeroes are written ahead. Zeroes

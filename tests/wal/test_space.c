@@ -135,16 +135,19 @@ static void the_next_segment_is_made_once_half_is_used(void **state)
     end(&f);
 }
 
+/* The writes of one step, and its sync. */
+#define STEP_CALLS (WAL_FILL_STEP_BYTES / WAL_PAGE_BYTES / WAL_FILL_WRITE_PAGES + 1)
+
 static void zeroes_are_written_ahead_in_whole_steps(void **state)
 {
     (void)state;
     struct fixture f = begin(UINT64_C(2) * WAL_FILL_AHEAD_BYTES);
-    assert_int_equal(prepare(&f), 2 * WAL_FILL_AHEAD_BYTES / WAL_FILL_STEP_BYTES);
+    assert_int_equal(prepare(&f), STEP_CALLS * WAL_FILL_AHEAD_BYTES / WAL_FILL_STEP_BYTES);
     for (unsigned i = 0; i < WAL_FILL_STEP_BYTES / WAL_PAGE_BYTES; i++) {
         assert_int_equal(prepare(&f), 0);
         (void)append(&f, WAL_PAGE_BYTES);
     }
-    assert_int_equal(prepare(&f), 2);
+    assert_int_equal(prepare(&f), STEP_CALLS);
     end(&f);
 }
 
@@ -162,7 +165,8 @@ static void no_zeroes_are_written_while_batches_are_large(void **state)
     for (unsigned i = 0; i < WAL_RECENT_BATCHES; i++) {
         (void)append(&f, HEADS);
     }
-    assert_int_equal(prepare(&f), 2 * 64 * 2 * WAL_FILL_BATCH_BYTES_MAX / WAL_FILL_STEP_BYTES);
+    assert_int_equal(prepare(&f),
+                     STEP_CALLS * 64 * 2 * WAL_FILL_BATCH_BYTES_MAX / WAL_FILL_STEP_BYTES);
     end(&f);
 }
 
