@@ -5,6 +5,7 @@
 #include "api/peer/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/borrow.h"
 
 struct stream_in {
     struct question q;
@@ -14,6 +15,8 @@ struct stream_in {
     bool told;     /* and the link knows */
     bool received; /* bytes that the link has not heard of */
     bool broken;   /* given up by this side: `outcome`, `reason` */
+    bool borrowed; /* the member, from the first message of a read until give_back */
+    size_t n_items; /* messages and entries since then */
     enum peer_outcome outcome;
     char reason[PEER_REASON_BYTES];
 };
@@ -23,8 +26,20 @@ static struct stream_in *of_call(struct net_call *c)
     return CONTAINER_OF(c, struct stream_in, q.call);
 }
 
+/* Messages that were read together share one turn of the member, and so one sync and one answer. */
+static void give_back(struct stream_in *s)
+{
+    size_t n_items = s->n_items;
+    s->n_items = 0;
+    if (s->borrowed) {
+        s->borrowed = false;
+        member_give_back(s->q.conn.peer->t->member, n_items);
+    }
+}
+
 static void stream_free(struct stream_in *s)
 {
+    give_back(s);
     question_end(&s->q);
     peer_decoder_deinit(&s->decoder);
     free(s);
@@ -68,6 +83,8 @@ static void on_head(struct net_call *c)
 static void take_message(struct stream_in *s, struct raft_message *m)
 {
     struct peer_verdict verdict = {.endpoint = PEER_ENDPOINT_STREAM, .from = s->q.conn.peer->id};
+    s->borrowed = s->borrowed || member_borrow(s->q.conn.peer->t->member);
+    s->n_items += 1 + m->n_entries;
     transport_deliver(s->q.conn.peer->t, m, &verdict);
 }
 
@@ -105,7 +122,12 @@ static bool on_data(struct net_call *c, struct slice piece)
     }
     s->received = true;
     metrics_count(s->q.conn.peer->metrics.received_bytes, piece.len);
+    size_t n_before = s->n_items;
     s->broken = !decode(s, piece);
+    /* libcurl hands over each chunk of a read by itself. The member waits only for further short ones. */
+    if (s->n_items == n_before || s->n_items > MEMBER_BORROWED_WORK_MAX) {
+        give_back(s);
+    }
     return !s->broken;
 }
 
@@ -139,6 +161,7 @@ static void on_settled(struct net_call *c)
     struct stream_in *s = of_call(c);
     struct peer *p = s->q.conn.peer;
     uint64_t id = s->q.conn.id;
+    give_back(s);
     if (s->up && !s->told) {
         tell_up(s);
     }
