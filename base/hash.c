@@ -6,8 +6,10 @@
  * is to multiply its remainder by x^(8n), which is one carry-less multiplication.
  *
  * Portable    Slicing by 8: table k answers for a byte that k more bytes follow.
- * SSE4.2      The crc32 instruction has a latency of three cycles but starts every cycle, so three
- *             lanes run at once over blocks of 3 * LONG_LANE, then of 3 * SHORT_LANE bytes.
+ * SSE4.2      The crc32 instruction and the carry-less multiplier are separate units, so each takes
+ *             a part of every step. Four vectors have the same remainder as all the input so far.
+ *             A step multiplies them by x^(8 * STEP_BYTES), and adds its own last 64 bytes to them.
+ *             Its first bytes go through crc32, whose result is added to the bytes that follow.
  */
 #include "base/hash.h"
 
@@ -89,17 +91,14 @@ uint32_t crc32c_portable(uint32_t crc, const void *data, size_t len)
 
 #define FAST __attribute__((target("sse4.2,pclmul")))
 
-#define LONG_LANE 1024u
-#define SHORT_LANE 128u
+#define SCALAR_BYTES 48u
+#define VECTOR_BYTES 64u
+#define STEP_BYTES (SCALAR_BYTES + VECTOR_BYTES)
 
-/* x^(8n - 33) and x^(16n - 33) for lanes of n bytes: the product of two 32-bit remainders, lowest
- * bit first, has one factor x too much, and reducing it with the crc32 instruction adds x^32. */
-struct lane_shift {
-    uint32_t one;
-    uint32_t two;
-};
-static const struct lane_shift long_shift = {0x170076FAu, 0xA51B6135u};
-static const struct lane_shift short_shift = {0x0D3B6092u, 0xB9E02B86u};
+/* x^(8 * STEP_BYTES + 31) and x^(8 * STEP_BYTES - 33), for the first and the second half of a
+ * vector. With the lowest bit first, a product with a 32-bit remainder gains the factor x^33. */
+#define FIRST_FACTOR 0x2AD91C30u
+#define SECOND_FACTOR 0x47DB8317u
 
 FAST static inline uint64_t load_u64(const uint8_t *p)
 {
@@ -108,34 +107,59 @@ FAST static inline uint64_t load_u64(const uint8_t *p)
     return v;
 }
 
-FAST static inline uint64_t shift_crc(uint64_t crc, uint32_t factor)
+FAST static inline __m128i load_vector(const uint8_t *p)
 {
-    __m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128((long long)crc),
-                                           _mm_cvtsi64_si128((long long)(uint64_t)factor), 0);
-    return _mm_crc32_u64(0, (uint64_t)_mm_cvtsi128_si64(product));
+    __m128i v;
+    memcpy(&v, p, sizeof(v));
+    return v;
 }
 
-FAST static inline uint64_t crc_lanes(uint64_t crc, const uint8_t *p, size_t lane,
-                                      const struct lane_shift *shift)
+FAST static inline __m128i add_remainder(__m128i v, uint64_t crc)
 {
-    uint64_t b = 0;
-    uint64_t c = 0;
-    for (size_t i = 0; i < lane; i += 8) {
-        crc = _mm_crc32_u64(crc, load_u64(p + i));
-        b = _mm_crc32_u64(b, load_u64(p + lane + i));
-        c = _mm_crc32_u64(c, load_u64(p + 2 * lane + i));
+    return v ^ _mm_cvtsi64_si128((long long)crc);
+}
+
+FAST static inline __m128i fold(__m128i v, const uint8_t *next)
+{
+    const __m128i factors = _mm_set_epi64x(SECOND_FACTOR, FIRST_FACTOR);
+    return _mm_clmulepi64_si128(v, factors, 0x00) ^ _mm_clmulepi64_si128(v, factors, 0x11) ^
+           load_vector(next);
+}
+
+FAST static inline uint64_t crc_vector(uint64_t crc, __m128i v)
+{
+    return _mm_crc32_u64(_mm_crc32_u64(crc, (uint64_t)v[0]), (uint64_t)v[1]);
+}
+
+/* Takes VECTOR_BYTES, and then `n_steps` times STEP_BYTES. */
+FAST static inline uint64_t crc_steps(uint64_t crc, const uint8_t *p, size_t n_steps)
+{
+    __m128i a = add_remainder(load_vector(p), crc);
+    __m128i b = load_vector(p + 16);
+    __m128i c = load_vector(p + 32);
+    __m128i d = load_vector(p + 48);
+    for (p += VECTOR_BYTES; n_steps > 0; n_steps--, p += STEP_BYTES) {
+        uint64_t scalar = 0;
+#pragma GCC unroll 6
+        for (size_t i = 0; i < SCALAR_BYTES; i += 8) {
+            scalar = _mm_crc32_u64(scalar, load_u64(p + i));
+        }
+        a = add_remainder(fold(a, p + SCALAR_BYTES), scalar);
+        b = fold(b, p + SCALAR_BYTES + 16);
+        c = fold(c, p + SCALAR_BYTES + 32);
+        d = fold(d, p + SCALAR_BYTES + 48);
     }
-    return shift_crc(crc, shift->two) ^ shift_crc(b, shift->one) ^ c;
+    return crc_vector(crc_vector(crc_vector(crc_vector(0, a), b), c), d);
 }
 
 FAST static uint32_t crc32c_fast(uint32_t crc, const uint8_t *p, size_t len)
 {
     uint64_t r = (uint32_t)~crc;
-    for (; len >= 3 * LONG_LANE; len -= 3 * LONG_LANE, p += 3 * LONG_LANE) {
-        r = crc_lanes(r, p, LONG_LANE, &long_shift);
-    }
-    for (; len >= 3 * SHORT_LANE; len -= 3 * SHORT_LANE, p += 3 * SHORT_LANE) {
-        r = crc_lanes(r, p, SHORT_LANE, &short_shift);
+    if (len >= VECTOR_BYTES + STEP_BYTES) {
+        size_t n_steps = (len - VECTOR_BYTES) / STEP_BYTES;
+        r = crc_steps(r, p, n_steps);
+        p += VECTOR_BYTES + n_steps * STEP_BYTES;
+        len -= VECTOR_BYTES + n_steps * STEP_BYTES;
     }
     for (; len >= 8; len -= 8, p += 8) {
         r = _mm_crc32_u64(r, load_u64(p));
