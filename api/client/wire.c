@@ -102,7 +102,7 @@ static void failure_text(struct client *c, int error, char *out, size_t n)
     } else {
         tls_reason(out, n);
     }
-    ERR_clear_error();
+    tls_forget_errors();
 }
 
 static enum err wait_for(int fd, short events, uint64_t deadline_ms, struct err_ctx *ec)
@@ -121,7 +121,7 @@ static enum err wait_for(int fd, short events, uint64_t deadline_ms, struct err_
 static enum err shake_hands(struct client *c, uint64_t deadline_ms, struct err_ctx *ec)
 {
     for (;;) {
-        ERR_clear_error();
+        tls_forget_errors();
         errno = 0;
         int rc = SSL_do_handshake(c->ssl);
         if (rc == 1) {
@@ -213,7 +213,7 @@ static void last_words(struct client *c, char why[CLIENT_STATUS_TEXT_MAX])
     if (SSL_read_ex(c->ssl, &ignored, 1, &n) != 1 && ERR_GET_REASON(ERR_peek_error()) > SSL_AD_REASON_OFFSET) {
         tls_reason(why, CLIENT_STATUS_TEXT_MAX);
     }
-    ERR_clear_error();
+    tls_forget_errors();
 }
 
 enum err client_wire_send(struct client *c, const uint8_t *data, size_t len, size_t *n, char why[CLIENT_STATUS_TEXT_MAX])
@@ -223,7 +223,7 @@ enum err client_wire_send(struct client *c, const uint8_t *data, size_t len, siz
         *n = sent >= 0 ? (size_t)sent : 0;
         return sent >= 0 ? OK : socket_lost(why);
     }
-    ERR_clear_error();
+    tls_forget_errors();
     errno = 0;
     c->send_wants_input = false;
     if (SSL_write_ex(c->ssl, data, len, n) == 1) {
@@ -255,7 +255,7 @@ enum err client_wire_receive(struct client *c, size_t *n, char why[CLIENT_STATUS
     c->send_wants_input = false; /* whatever it was, it may have come */
     while (*n < READ_MAX) {
         size_t got = 0;
-        ERR_clear_error();
+        tls_forget_errors();
         errno = 0;
         if (SSL_read_ex(c->ssl, c->read_buffer + *n, READ_MAX - *n, &got) == 1) {
             *n += got;
@@ -284,7 +284,9 @@ void client_wire_close(struct client *c)
     if (c->ssl != NULL && !c->dead && SSL_is_init_finished(c->ssl)) {
         (void)SSL_shutdown(c->ssl); /* the peer's own is not waited for */
     }
-    ERR_clear_error();
+    if (c->ssl != NULL) { /* the first look at OpenSSL's errors loads all their texts */
+        tls_forget_errors();
+    }
     SSL_free(c->ssl);
     BIO_meth_free(c->bio_method);
     if (c->fd >= 0) {

@@ -11,6 +11,7 @@
 #include "api/http/tls_clients.h"
 #include "api/http/tls_internal.h"
 #include "api/tls/chain.h"
+#include "api/tls/context.h"
 #include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -254,7 +255,7 @@ enum tls_step tls_session_read(struct tls_session *s, struct slice *in, uint8_t 
     }
     s->in = in;
     s->out = out;
-    ERR_clear_error();
+    tls_forget_errors();
     enum tls_step step;
     *n = 0;
     if (!s->up) {
@@ -266,7 +267,7 @@ enum tls_step tls_session_read(struct tls_session *s, struct slice *in, uint8_t 
     }
     s->in = NULL;
     s->out = NULL;
-    ERR_clear_error();
+    tls_forget_errors();
     return step;
 }
 
@@ -274,7 +275,7 @@ bool tls_session_write(struct tls_session *s, const uint8_t *p, size_t n, struct
 {
     ASSERT(s->up);
     s->out = out;
-    ERR_clear_error();
+    tls_forget_errors();
     while (n > 0 && !s->broken) {
         size_t taken = 0;
         s->broken = SSL_write_ex(s->ssl, p, n, &taken) != 1; /* there is always room, so it never has to wait */
@@ -282,7 +283,7 @@ bool tls_session_write(struct tls_session *s, const uint8_t *p, size_t n, struct
         n -= taken;
     }
     s->out = NULL;
-    ERR_clear_error();
+    tls_forget_errors();
     return !s->broken;
 }
 
@@ -294,7 +295,7 @@ void tls_session_shut(struct tls_session *s, struct bytes *out)
     s->out = out;
     (void)SSL_shutdown(s->ssl); /* 0: the peer's has not come yet, and is not waited for */
     s->out = NULL;
-    ERR_clear_error();
+    tls_forget_errors();
 }
 
 bool tls_session_is_up(const struct tls_session *s)

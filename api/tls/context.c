@@ -152,3 +152,10 @@ void tls_reason(char *out, size_t n)
         (void)snprintf(out, n, "tls: %s", other != NULL ? other : "handshake failure");
     }
 }
+
+void tls_forget_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}

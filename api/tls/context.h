@@ -34,5 +34,7 @@ struct tls_context_config {
 MUST_CHECK enum err tls_context_create(const struct tls_context_config *c, SSL_CTX **out, struct err_ctx *ec);
 /* What went wrong in a handshake or after it, as OpenSSL's queue of errors has it, in the words that Go has for what happens often. */
 void tls_reason(char *out, size_t n);
+/* Empties this thread's queue of errors. Unlike ERR_clear_error, it is cheap if the queue is empty. */
+void tls_forget_errors(void);
 
 #endif
