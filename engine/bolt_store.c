@@ -119,7 +119,7 @@ static enum err read_bucket(struct reading *r, struct bolt_reader *b, struct sli
     return e == ERR_END ? OK : e;
 }
 
-static enum err read_all(const struct bolt_source *src, struct reading *r, struct bolt_info *info, struct err_ctx *ec)
+static enum err read_all(const struct bolt_source *src, bool checks, struct reading *r, struct bolt_info *info, struct err_ctx *ec)
 {
     struct bolt_reader *b = NULL;
     struct slice name;
@@ -128,6 +128,9 @@ static enum err read_all(const struct bolt_source *src, struct reading *r, struc
     enum err e = bolt_open(src, &b, info, ec);
     while (e == OK && (e = bolt_next_bucket(b, &name, ec)) == OK) {
         e = read_bucket(r, b, name, ec);
+    }
+    if (e == ERR_END && checks) {
+        e = bolt_check_walked(b, ec);
     }
     bolt_close(&b);
     index_restore_end(r->keys);
@@ -138,7 +141,7 @@ enum err bolt_store_usage(const struct bolt_source *src, struct usage *usage, st
 {
     struct reading r;
     struct bolt_info info;
-    enum err e = read_all(src, &r, &info, ec);
+    enum err e = read_all(src, true, &r, &info, ec);
     if (e == OK) {
         *out = (struct bolt_store_status){.hash = r.crc, .revision = r.last.main, .bytes = info.n_pages * info.page_bytes};
         out->n_keys = (uint64_t)index_live_keys(r.keys);
@@ -194,7 +197,7 @@ enum err bolt_store_hash_kv(const struct bolt_source *src, int64_t revision, str
 {
     struct reading r;
     struct bolt_info info;
-    enum err e = read_all(src, &r, &info, ec);
+    enum err e = read_all(src, false, &r, &info, ec);
     struct hash_rules rules = {.compacted = r.scheduled > r.finished ? r.scheduled : r.finished};
     int64_t live = r.last.main > rules.compacted ? r.last.main : rules.compacted;
     live = live > 1 ? live : 1;

@@ -21,7 +21,7 @@ struct bolt_store_status {
     char version[BOLT_STORE_VERSION_BYTES]; /* of the schema; "": not named, or no version */
 };
 
-/* The file is sound (bolt_check) as far as the caller needs it to be. ERR_CORRUPT, with bucket and reason; else as bolt_next. */
+/* Also makes the checks of bolt_check. ERR_CORRUPT, with bucket and reason; else as bolt_check. */
 MUST_CHECK enum err bolt_store_status(const struct bolt_source *src, struct bolt_store_status *out, struct err_ctx *ec);
 /* The same, and all steps of `usage` (engine/usage.h). */
 struct usage;
@@ -30,7 +30,7 @@ MUST_CHECK enum err bolt_store_usage(const struct bolt_source *src, struct usage
 struct index;
 struct rev;
 MUST_CHECK enum err bolt_store_index_record(struct index *keys, struct rev *last, struct slice key, struct slice value, struct err_ctx *ec);
-/* As engine_hash_kv of an engine over this store. ERR_FUTURE_REV, ERR_COMPACTED; else as above. */
+/* As engine_hash_kv of an engine over this store. bolt_check is left to the caller. ERR_FUTURE_REV, ERR_COMPACTED; else as above. */
 MUST_CHECK enum err bolt_store_hash_kv(const struct bolt_source *src, int64_t revision, struct hash_kv *out, struct err_ctx *ec);
 
 #endif

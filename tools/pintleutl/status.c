@@ -44,11 +44,22 @@ static void print_history(enum utl_format format, uint64_t history)
     }
 }
 
+/* As in etcdutl, damage to the pages has its own message, and goes before damage to a record.
+ * Returns the exit code, or 0 if the pages are sound. */
+static int tell_damaged_pages(const struct bolt_source *source)
+{
+    struct err_ctx why = {{0}};
+    enum err e = bolt_check(source, &(struct bolt_info){0}, &why);
+    return e == OK
+               ? 0
+               : utl_fail(EXIT_ERROR, "snapshot file integrity check failed. 1 errors found.\n%s",
+                          why.text[0] != '\0' ? why.text : err_text(e));
+}
+
 int status_run(struct utl *u)
 {
     struct err_ctx why = {{0}};
     struct store_file s;
-    struct bolt_info info;
     struct bolt_store_status st;
     enum utl_format format;
     if (u->flags.n_args != 1) {
@@ -64,14 +75,8 @@ int status_run(struct utl *u)
     }
     enum err e = source_open(path, &s, &why);
     if (e == OK) {
-        e = bolt_check(&s.bolt, &info, &why);
-        if (e != OK) {
-            code = utl_fail(EXIT_ERROR, "snapshot file integrity check failed. 1 errors found.\n%s",
-                            why.text[0] != '\0' ? why.text : err_text(e));
-        }
-    }
-    if (code == 0 && e == OK) {
         e = bolt_store_status(&s.bolt, &st, &why);
+        code = e == OK ? 0 : tell_damaged_pages(&s.bolt);
     }
     bool has_head = e == OK && store_file_read_head(&s, &(struct err_ctx){{0}}) == OK;
     uint64_t history = has_head ? store_head_number(&s.head, BUCKET_META, ROW_SNAPSHOT_HISTORY) : 0;

@@ -22,10 +22,8 @@ static enum err count_file(const char *path, struct usage *usage, struct bolt_st
                            struct err_ctx *ec)
 {
     struct store_file file = {0};
-    struct bolt_info info;
     enum err e = utl_stat(path, ec);
     e = e == OK ? source_open(path, &file, ec) : e;
-    e = e == OK ? bolt_check(&file.bolt, &info, ec) : e;
     e = e == OK ? bolt_store_usage(&file.bolt, usage, status, ec) : e;
     store_file_close(&file);
     return e;
