@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/prefetch.h"
 #include "base/rare.h"
 #include "engine/engine_internal.h"
 #include "engine/paced.h"
@@ -106,7 +107,19 @@ static bool counts(const struct hasher *h, const struct batch_item *it)
 
 #define HASH_LOOKUPS THRESHOLD(64u, 4u) /* under one hold of the lock */
 
-static void feed(struct hasher *h, const struct batch_item *items, size_t n)
+/* The bytes that a batch spans in the store's file, or 0 if its records are not read in place.
+ * Records are appended, so the next batch usually lies right behind this one. */
+static size_t file_bytes_of(const struct batch *b)
+{
+    if (b->n == 0 || b->items[0].hold != NULL || b->items[b->n - 1].hold != NULL) {
+        return 0;
+    }
+    uintptr_t span = (uintptr_t)b->items[b->n - 1].kv.data - (uintptr_t)b->items[0].kv.data;
+    return span <= BATCH_BYTES ? span : 0;
+}
+
+/* The CRC leaves the memory idle, so the bytes that lie `ahead` of each record are requested meanwhile. */
+static void feed(struct hasher *h, const struct batch_item *items, size_t n, size_t ahead)
 {
     bool take[HASH_LOOKUPS];
     bool locked = n > 0 && items[0].rev.main <= h->rules.compacted;
@@ -120,6 +133,9 @@ static void feed(struct hasher *h, const struct batch_item *items, size_t n)
         unlock(h->e);
     }
     for (size_t i = 0; i < n; i++) {
+        if (ahead > 0) {
+            prefetch_bytes(items[i].kv.data + ahead, items[i].kv.len + CACHE_LINE_BYTES);
+        }
         if (take[i]) {
             uint8_t key[RECORD_KEY_BYTES_MAX];
             size_t len = record_key_encode(key, items[i].rev, items[i].tombstone);
@@ -155,7 +171,7 @@ static enum err hash_records(struct hasher *h, const struct pin *pin, struct err
         }
         for (size_t i = 0; i < b->n; i += HASH_LOOKUPS) {
             RARE_IF(i > 0, "a hash takes the lock again");
-            feed(h, &b->items[i], b->n - i < HASH_LOOKUPS ? b->n - i : HASH_LOOKUPS);
+            feed(h, &b->items[i], b->n - i < HASH_LOOKUPS ? b->n - i : HASH_LOOKUPS, file_bytes_of(b));
         }
         size_t work = 0;
         for (size_t i = 0; i < b->n; i++) {
