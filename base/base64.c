@@ -1,6 +1,8 @@
 /* base64.c - see base64.h. */
 #include "base/base64.h"
 
+#include <string.h>
+
 #ifdef __x86_64__
 #include <immintrin.h>
 #endif
@@ -8,19 +10,29 @@
 static const char standard[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 static const char url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
+static inline void encode_group(const char *alphabet, const uint8_t from[3], uint8_t to[4])
+{
+    uint32_t v = (uint32_t)from[0] << 16 | (uint32_t)from[1] << 8 | from[2];
+    to[0] = (uint8_t)alphabet[v >> 18];
+    to[1] = (uint8_t)alphabet[v >> 12 & 63u];
+    to[2] = (uint8_t)alphabet[v >> 6 & 63u];
+    to[3] = (uint8_t)alphabet[v & 63u];
+}
+
 static void encode(const char *alphabet, bool pad, struct slice data, struct bytes *out)
 {
     uint8_t *to = bytes_reserve(out, (data.len + 2) / 3 * 4);
-    for (size_t i = 0; i < data.len; i += 3, to += 4) {
-        size_t n = data.len - i < 3 ? data.len - i : 3;
-        uint32_t v = (uint32_t)data.data[i] << 16;
-        v |= n > 1 ? (uint32_t)data.data[i + 1] << 8 : 0;
-        v |= n > 2 ? (uint32_t)data.data[i + 2] : 0;
-        to[0] = (uint8_t)alphabet[v >> 18];
-        to[1] = (uint8_t)alphabet[v >> 12 & 63u];
-        to[2] = (uint8_t)(n > 1 ? alphabet[v >> 6 & 63u] : '=');
-        to[3] = (uint8_t)(n > 2 ? alphabet[v & 63u] : '=');
-        out->len += pad ? 4 : n + 1;
+    size_t n_left = data.len % 3;
+    size_t n_whole = data.len - n_left;
+    for (size_t i = 0; i < n_whole; i += 3, to += 4) {
+        encode_group(alphabet, data.data + i, to);
+    }
+    out->len += n_whole / 3 * 4;
+    if (n_left > 0) {
+        uint8_t last[3] = {data.data[n_whole], n_left > 1 ? data.data[n_whole + 1] : 0};
+        encode_group(alphabet, last, to);
+        memset(to + n_left + 1, '=', 3 - n_left);
+        out->len += pad ? 4 : n_left + 1;
     }
 }
 
