@@ -158,8 +158,9 @@ int main(int argc, char **argv)
     if (version_answer(argc, argv)) {
         return 0;
     }
-    /* An attempt to connect may still use OpenSSL on its thread while the program exits. */
-    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+    /* An attempt to connect may still use OpenSSL on its thread while the program exits.
+     * Ciphers are fetched from providers, so nothing needs the older table of all their names. */
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT | OPENSSL_INIT_NO_ADD_ALL_CIPHERS, NULL);
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     struct ctl ctl = {.program = slash != NULL ? slash + 1 : argc > 0 ? argv[0] : "pintlectl"};
     ctl.arena = arena_create(ARENA_FIRST, ARENA_MAX);
