@@ -109,6 +109,9 @@ struct backend_ops {
     /* `append`: the key is above every key of the bucket (a hint that must be true). */
     enum err (*put)(struct backend *b, enum bucket k, struct slice key, struct slice value1, struct slice value2, bool append, struct err_ctx *ec); /* value = value1 || value2 */
     enum err (*del)(struct backend *b, enum bucket k, struct slice key, struct err_ctx *ec); /* absent: OK */
+    /* As del for ascending keys of BUCKET_KEY, but it leaves fewer pages to write. The transaction must not have replaced a record.
+     * This function may be NULL. */
+    enum err (*del_records)(struct backend *b, const struct slice *keys, size_t n, struct err_ctx *ec);
     enum err (*commit)(struct backend *b, struct err_ctx *ec);
     void (*abort)(struct backend *b);
     /* The fingerprint (backend_stats) that the open transaction gets if it is committed as it is. */

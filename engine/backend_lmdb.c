@@ -137,7 +137,7 @@ enum err lmdb_or_full(const struct lmdb *l, enum err e, struct err_ctx *ec)
     return full ? err_wrap(ec, ERR_NO_DISK, "the disk is full") : e;
 }
 
-static enum err failed_write(struct lmdb *l, int rc, const char *what, struct err_ctx *ec)
+enum err lmdb_failed_write(struct lmdb *l, int rc, const char *what, struct err_ctx *ec)
 {
     enum err e = lmdb_or_full(l, lmdb_fail(ec, rc, what), ec);
     l->failed = e;
@@ -161,7 +161,7 @@ static enum err l_begin(struct backend *b, struct err_ctx *ec)
     /* A reader that was killed, such as mdb_copy, would keep freed pages from being used again. */
     (void)mdb_reader_check(l->current->mdb, NULL); /* tried again at the next write */
     int rc = mdb_txn_begin(l->current->mdb, NULL, 0, &l->txn);
-    return rc == MDB_SUCCESS ? OK : failed_write(l, rc, "begin", ec);
+    return rc == MDB_SUCCESS ? OK : lmdb_failed_write(l, rc, "begin", ec);
 }
 
 /* Take the pair of this key out of its bucket's sum. After an error the write fails as well. */
@@ -207,7 +207,7 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
                      MDB_RESERVE | (append ? MDB_APPEND : 0u));
     }
     if (rc != MDB_SUCCESS) {
-        return failed_write(l, rc, "put", ec);
+        return lmdb_failed_write(l, rc, "put", ec);
     }
     uint8_t *p = mv.mv_data;
     if (value1.len > 0) {
@@ -224,7 +224,7 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
     return OK;
 }
 
-static enum err l_del(struct backend *b, enum bucket k, struct slice key, struct err_ctx *ec)
+enum err lmdb_del(struct backend *b, enum bucket k, struct slice key, struct err_ctx *ec)
 {
     struct lmdb *l = lmdb_of(b);
     ASSERT(l->txn != NULL);
@@ -235,7 +235,7 @@ static enum err l_del(struct backend *b, enum bucket k, struct slice key, struct
     backend_copy_note(&l->copy, k, key, 0);
     MDB_val mk = val_of(key);
     int rc = mdb_del(l->txn, l->current->dbis[k], &mk, NULL);
-    return rc == MDB_SUCCESS || rc == MDB_NOTFOUND ? OK : failed_write(l, rc, "del", ec);
+    return rc == MDB_SUCCESS || rc == MDB_NOTFOUND ? OK : lmdb_failed_write(l, rc, "del", ec);
 }
 
 /* Commit, and note what LMDB's searches for adjacent free pages have cost. For each list that a search
@@ -273,11 +273,11 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
     int rc = mdb_stat(txn, l->current->dbis[BUCKET_KEY], &records);
     if (rc != MDB_SUCCESS) {
         mdb_txn_abort(txn);
-        return failed_write(l, rc, "count the records", ec);
+        return lmdb_failed_write(l, rc, "count the records", ec);
     }
     rc = commit_and_count_search(l, txn);
     if (rc != MDB_SUCCESS) {
-        return failed_write(l, rc, "commit", ec);
+        return lmdb_failed_write(l, rc, "commit", ec);
     }
     l->committed = l->sums;
     lmdb_set_savings(l, l->savings);
@@ -368,7 +368,7 @@ static void give_back(struct backend_read *r)
     lmdb_env_close(&unused);
 }
 
-static enum err l_read_begin(struct backend *b, struct backend_read **out, struct err_ctx *ec)
+enum err lmdb_read_begin(struct backend *b, struct backend_read **out, struct err_ctx *ec)
 {
     struct lmdb *l = lmdb_of(b);
     struct backend_read *r = take_read(l);
@@ -386,7 +386,7 @@ static enum err l_read_begin(struct backend *b, struct backend_read **out, struc
     return OK;
 }
 
-static void l_read_end(struct backend_read **r)
+void lmdb_read_end(struct backend_read **r)
 {
     if (*r != NULL) {
         mdb_txn_reset((*r)->txn);
@@ -605,14 +605,15 @@ static const struct backend_ops lmdb_ops = {
     .close = l_close,
     .begin = l_begin,
     .put = l_put,
-    .del = l_del,
+    .del = lmdb_del,
+    .del_records = lmdb_del_records,
     .commit = l_commit,
     .abort = l_abort,
     .next_fingerprint = l_next_fingerprint,
     .savings = l_savings,
     .sync = l_sync,
-    .read_begin = l_read_begin,
-    .read_end = l_read_end,
+    .read_begin = lmdb_read_begin,
+    .read_end = lmdb_read_end,
     .get = l_get,
     .find_records = lmdb_find_records,
     .expect_key_walk = lmdb_expect_key_walk,
@@ -744,7 +745,7 @@ static enum err place_stage(const struct store_place *p, struct backend **out, s
 static enum err place_sync(const struct store_place *p, struct backend *staged, struct err_ctx *ec)
 {
     int rc = p->no_sync ? MDB_SUCCESS : mdb_env_sync(lmdb_of(staged)->current->mdb, 1);
-    return rc == MDB_SUCCESS ? OK : failed_write(lmdb_of(staged), rc, "sync", ec);
+    return rc == MDB_SUCCESS ? OK : lmdb_failed_write(lmdb_of(staged), rc, "sync", ec);
 }
 
 static enum err place_finish(const struct store_place *p, struct backend *staged,

@@ -82,6 +82,11 @@ static uint64_t page_count(const struct lmdb_env *env)
     return info.me_last_pgno + 1;
 }
 
+struct lmdb_map lmdb_map_of(const struct lmdb_env *env)
+{
+    return (struct lmdb_map){env->map, page_count(env), env->page_bytes, NULL};
+}
+
 static enum err read_at(const struct lmdb_env *env, uint64_t page, size_t offset, void *out,
                         size_t n_bytes, struct err_ctx *ec)
 {
@@ -180,7 +185,7 @@ bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t 
         }
         r->commit = mdb_txn_id(r->txn);
         memcpy(&r->tree, row, sizeof(r->tree));
-        r->map = (struct lmdb_map){r->env->map, page_count(r->env), r->env->page_bytes, NULL};
+        r->map = lmdb_map_of(r->env);
     }
     struct lmdb_map map = r->map;
     map.gate = gate.waits && (how & FIND_AHEAD) != 0 ? NULL : &gate;

@@ -2,7 +2,7 @@
  *
  * What        backend_lmdb_file.c checks a file before LMDB may map it; backend_lmdb_env.c opens
  *             environments and lends their read transactions; backend_lmdb.c is the table.
- * Callers     the three files named, backend_lmdb_cursor.c, backend_lmdb_defrag.c and check.c.
+ * Callers     the three files named, backend_lmdb_cursor.c, backend_lmdb_defrag.c, backend_lmdb_pack.c and check.c.
  * Thread      an environment's counts and pool belong to the lock of the struct that holds it.
  */
 #ifndef ENGINE_BACKEND_LMDB_INTERNAL_H
@@ -85,6 +85,8 @@ struct backend_read {
 
 /* Fill in `map`, `resident` and `page_bytes`. */
 MUST_CHECK enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec);
+/* The pages of the last commit, without a gate. */
+struct lmdb_map lmdb_map_of(const struct lmdb_env *env);
 bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
                        unsigned how, struct slice *values);
 void lmdb_expect_key_walk(struct backend_read *r);
@@ -170,6 +172,12 @@ static inline void lmdb_set_savings(struct lmdb *l, struct savings savings)
 void lmdb_measure(struct lmdb *l, bool always);
 /* `e`, or ERR_NO_DISK if that is its cause. */
 enum err lmdb_or_full(const struct lmdb *l, enum err e, struct err_ctx *ec);
+/* Make LMDB's error final for the writer, and return it. */
+enum err lmdb_failed_write(struct lmdb *l, int rc, const char *what, struct err_ctx *ec);
+/* Operations of struct backend_ops. */
+enum err lmdb_del(struct backend *b, enum bucket k, struct slice key, struct err_ctx *ec);
+enum err lmdb_read_begin(struct backend *b, struct backend_read **out, struct err_ctx *ec);
+void lmdb_read_end(struct backend_read **r);
 /* An empty backend in store.mdb.new, whose commits are not synced. */
 MUST_CHECK enum err lmdb_open_new(struct lmdb *l, struct backend **out, struct err_ctx *ec);
 /* Rename that file to store.mdb. *placed: the old file has lost its name, also after an error. */
@@ -180,6 +188,10 @@ void lmdb_discard_new(struct lmdb *l);
 
 enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done, struct err_ctx *ec);
 void lmdb_defrag_cancel(struct backend *b);
+
+/* --- backend_lmdb_pack.c: an operation of struct backend_ops --- */
+
+enum err lmdb_del_records(struct backend *b, const struct slice *keys, size_t n, struct err_ctx *ec);
 
 /* --- backend_lmdb_cursor.c --- */
 

@@ -19,8 +19,10 @@
  * queue was full. Who is asked for the hash at such a revision hashes what is there, and says so by
  * another compact revision; the corruption check compares only hashes with equal ones.
  */
+#include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/mem.h"
 #include "base/rare.h"
 #include "engine/engine_internal.h"
 
@@ -277,16 +279,32 @@ enum err compact_scan(struct engine *e, struct compact_step *step, struct err_ct
     return err_wrap(ec, err, "compaction");
 }
 
+static enum err delete_records(struct backend *b, const struct compact_step *step,
+                               struct err_ctx *ec)
+{
+    uint8_t *bytes = xalloc(step->n_removals * RECORD_KEY_BYTES_MAX);
+    struct slice *keys = xalloc(step->n_removals * sizeof(*keys));
+    size_t n = 0;
+    for (size_t i = 0; i < step->n_removals; i++) {
+        const struct removal *r = &step->removals[i];
+        uint8_t *key = bytes + n * RECORD_KEY_BYTES_MAX;
+        keys[n] = slice_of(key, record_key_encode(key, removal_rev(r), r->tombstone));
+        n += !r->stays;
+    }
+    enum err err = b->ops->del_records != NULL ? b->ops->del_records(b, keys, n, ec) : OK;
+    for (size_t i = 0; b->ops->del_records == NULL && err == OK && i < n; i++) {
+        err = b->ops->del(b, BUCKET_KEY, keys[i], ec);
+    }
+    free(keys);
+    free(bytes);
+    return err;
+}
+
 enum err compact_write(struct engine *e, const struct compact_step *step, struct err_ctx *ec)
 {
     struct backend *b = e->home->backend;
     uint8_t key[RECORD_KEY_BYTES_MAX];
-    enum err err = OK;
-    for (size_t i = 0; err == OK && i < step->n_removals; i++) {
-        const struct removal *r = &step->removals[i];
-        size_t len = record_key_encode(key, removal_rev(r), r->tombstone);
-        err = r->stays ? OK : b->ops->del(b, BUCKET_KEY, slice_of(key, len), ec);
-    }
+    enum err err = step->n_removals > 0 ? delete_records(b, step, ec) : OK;
     if (err == OK && step->finished) {
         size_t len = record_key_encode(key, (struct rev){e->compaction.pass.target, 0}, false);
         err = b->ops->put(b, BUCKET_META, slice_str(ROW_FINISHED_COMPACT), slice_of(key, len),

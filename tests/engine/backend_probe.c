@@ -58,6 +58,12 @@ static enum err del(struct backend *b, enum bucket k, struct slice key, struct e
     return probe_fails() ? failure(ec) : inner->del(b, k, key, ec);
 }
 
+static enum err del_records(struct backend *b, const struct slice *keys, size_t n,
+                            struct err_ctx *ec)
+{
+    return probe_fails() ? failure(ec) : inner->del_records(b, keys, n, ec);
+}
+
 static void abort_write(struct backend *b)
 {
     probe.is_writing = false;
@@ -145,6 +151,7 @@ void probe_attach(struct backend *b)
     outer.begin = begin;
     outer.put = put;
     outer.del = del;
+    outer.del_records = inner->del_records != NULL ? del_records : NULL;
     outer.commit = commit;
     outer.abort = abort_write;
     outer.read_begin = read_begin;

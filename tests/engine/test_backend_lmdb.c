@@ -606,6 +606,126 @@ static void a_search_in_scattered_free_pages_is_counted_until_a_defragmentation(
     assert_int_equal(f->b->ops->stats(f->b).search_cost_bytes, 0);
 }
 
+#define MODEL_RECORDS 12000u
+
+/* The records that a store must have, by their numbers. */
+struct model {
+    uint32_t sizes[MODEL_RECORDS]; /* 0: deleted */
+    uint32_t n;
+    uint64_t random;
+};
+
+static uint32_t draw(struct model *m, uint32_t below)
+{
+    m->random = m->random * 6364136223846793005u + 1442695040888963407u;
+    return (uint32_t)(m->random >> 33) % below;
+}
+
+/* It is as long as a revision, because LMDB cannot split all pages of much smaller pairs. */
+static struct slice long_key(uint32_t i, uint8_t key[17])
+{
+    memset(key, 0, 17);
+    return slice_of(number_key(i, key).data, 17);
+}
+
+static struct slice value_for(const struct model *m, uint32_t i, uint8_t value[2 * PAGE])
+{
+    memset(value, (int)(i | 8) & 0xff, m->sizes[i]);
+    (void)number_key(i, value + m->sizes[i] - 4);
+    return slice_of(value, m->sizes[i]);
+}
+
+/* One commit appends records of up to `bytes_max`, and deletes `percent` of all, new ones too. */
+static void churn(struct fixture *f, struct model *m, uint32_t n_new, uint32_t bytes_max,
+                  uint32_t percent, bool packs)
+{
+    static uint8_t bytes[MODEL_RECORDS][17];
+    static struct slice keys[MODEL_RECORDS];
+    const struct backend_ops *ops = f->b->ops;
+    uint8_t value[2 * PAGE];
+    size_t n = 0;
+    assert_int_equal(ops->begin(f->b, &f->ec), OK);
+    for (uint32_t end = m->n + n_new; m->n < end; m->n++) {
+        m->sizes[m->n] = 8 + draw(m, draw(m, 4) == 0 ? 8 : bytes_max);
+        assert_int_equal(ops->put(f->b, BUCKET_KEY, long_key(m->n, bytes[0]),
+                                  value_for(m, m->n, value), slice_str(""), true, &f->ec),
+                         OK);
+    }
+    for (uint32_t i = 0; i < m->n; i++) {
+        if (draw(m, 100) < percent && (m->sizes[i] != 0 || draw(m, 50) == 0)) {
+            m->sizes[i] = 0;
+            keys[n] = long_key(i, bytes[n]);
+            n++;
+        }
+    }
+    assert_int_equal(packs ? ops->del_records(f->b, keys, n, &f->ec) : OK, OK);
+    for (size_t i = 0; !packs && i < n; i++) {
+        assert_int_equal(ops->del(f->b, BUCKET_KEY, keys[i], &f->ec), OK);
+    }
+    assert_int_equal(ops->commit(f->b, &f->ec), OK);
+}
+
+/* The cursor's end also checks the bucket's sum. */
+static void expect_model(struct fixture *f, const struct model *m)
+{
+    struct backend_read *r = NULL;
+    struct backend_cursor *c = NULL;
+    struct slice key, value;
+    uint8_t expected[2 * PAGE];
+    assert_int_equal(f->b->ops->read_begin(f->b, &r, &f->ec), OK);
+    assert_int_equal(f->b->ops->cursor_open(r, BUCKET_KEY, (struct slice){0}, &c, &f->ec), OK);
+    for (uint32_t i = 0; i < m->n; i++) {
+        if (m->sizes[i] != 0) {
+            assert_int_equal(f->b->ops->cursor_next(c, &key, &value), OK);
+            assert_true(slice_eq(key, long_key(i, expected)));
+            assert_true(slice_eq(value, value_for(m, i, expected)));
+        }
+    }
+    assert_int_equal(f->b->ops->cursor_next(c, &key, &value), ERR_END);
+    f->b->ops->cursor_close(&c);
+    f->b->ops->read_end(&r);
+}
+
+static void packing_keeps_every_other_record_also_during_a_defragmentation(void **state)
+{
+    struct fixture *f = *state;
+    static const uint32_t sizes[] = {20, 300, 1500, 2000, 2300, 5000};
+    for (uint32_t seed = 0; seed < 2 * ARRAY_LEN(sizes); seed++) {
+        struct model m = {.random = seed};
+        open_ok(f);
+        for (unsigned round = 0; round < 8; round++) {
+            churn(f, &m, MODEL_RECORDS / 8, sizes[seed % ARRAY_LEN(sizes)], draw(&m, 101), true);
+            expect_model(f, &m);
+            bool done = round < 3;
+            while (!done) {
+                assert_int_equal(f->b->ops->defrag_step(f->b, 16 * PAGE, (struct copy_goal){0},
+                                                        &done, &f->ec),
+                                 OK);
+                done = done || round < 7;
+            }
+            expect_model(f, &m);
+        }
+        shut(f);
+        (void)each_file(f, true);
+    }
+}
+
+static void packing_leaves_fewer_pages_than_single_deletions(void **state)
+{
+    struct fixture *f = *state;
+    int64_t in_use[2];
+    for (unsigned packs = 0; packs < 2; packs++) {
+        struct model m = {0};
+        open_ok(f);
+        churn(f, &m, MODEL_RECORDS, 600, 0, packs);
+        churn(f, &m, 0, 0, 50, packs);
+        in_use[packs] = f->b->ops->stats(f->b).in_use_bytes;
+        shut(f);
+        (void)each_file(f, true);
+    }
+    assert_true(in_use[1] < in_use[0] * 3 / 4);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -621,6 +741,8 @@ int main(void)
         TEST(defragmentation_packs_half_empty_pages),
         TEST(only_a_file_without_other_users_is_freed_in_steps),
         TEST(a_search_in_scattered_free_pages_is_counted_until_a_defragmentation),
+        TEST(packing_keeps_every_other_record_also_during_a_defragmentation),
+        TEST(packing_leaves_fewer_pages_than_single_deletions),
         TEST(too_many_reads_are_refused),
         TEST(keys_have_a_bound),
         TEST(a_full_disk_is_said_to_be_full),
