@@ -141,6 +141,7 @@ static enum err replay_one(struct wal *w, struct wal_replay *r,
     struct wal_replay_segment_args args = {.file = f,
                                            .name = name,
                                            .head = head,
+                                           .is_new = w->is_new,
                                            .sealed_end = is_last ? 0 : heads[i + 1].previous_end};
     e = wal_replay_segment(r, &args, &w->offset, ec);
     if (e == OK && is_last) {
@@ -262,6 +263,7 @@ enum err wal_open(const struct wal_config *cfg, const struct wal_visitor *visit,
                   struct wal_identity *id, struct err_ctx *ec)
 {
     struct wal *w = wal_alloc(cfg);
+    w->is_new = cfg->is_new;
     enum err e = require_log(cfg, ec);
     if (e == OK) {
         e = wal_lock(w, ec);

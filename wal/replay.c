@@ -267,7 +267,7 @@ static enum err replay_batches(struct wal_replay *r, const struct wal_replay_seg
     if (sealed && offset != limit) {
         return corrupt(ec, args->name, offset, "the segment head that follows names another end");
     }
-    if (!sealed && offset < w->size) {
+    if (!sealed && !args->is_new && offset < w->size) {
         uint64_t mark;
         enum err e = find_watermark(w, args->head, offset, &mark, ec);
         if (e != OK) {

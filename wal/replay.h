@@ -34,6 +34,7 @@ struct wal_replay_segment_args {
         sealed_end; /* where the next segment's head says that this one ends; 0: this is the last */
     /* Asked with the visitor's `arg` after each batch; true: stop there. May be NULL. */
     bool (*enough)(void *arg);
+    bool is_new;       /* nothing was ever written behind the sound batches */
     bool reads_little; /* `enough` is expected soon, so the reads begin small */
 };
 

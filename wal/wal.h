@@ -44,6 +44,8 @@ struct wal_config {
     const char *dir; /* copied */
     uint64_t segment_bytes;
     bool no_sync; /* --unsafe-no-fsync */
+    /* The caller has just created this log, so wal_open need not search its empty space for batches. */
+    bool is_new;
 };
 
 struct wal_entry {

@@ -57,6 +57,7 @@ struct wal {
     char *dir; /* owned */
     uint64_t segment_bytes;
     bool no_sync;
+    bool is_new; /* as in struct wal_config; only opening uses it */
     struct wal_identity id;
     struct vfs_file *lock; /* owned; held as long as the log is open */
 

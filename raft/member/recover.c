@@ -313,7 +313,9 @@ static enum err load_log(struct member *m, const struct wal_config *wc, struct r
         e = create_log(m, wc, ec);
     }
     if (e == OK) {
-        e = replay_again(m, wc, r, ec);
+        struct wal_config first = *wc;
+        first.is_new = !exists;
+        e = replay_again(m, &first, r, ec);
     }
     if (e == OK && !r->any && applied == 0 && wal_last(m->wal).index == 0) {
         e = found(m, wc, r, ec);

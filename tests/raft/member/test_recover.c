@@ -9,7 +9,7 @@
 
 static struct wal_config log_config(struct rig *r)
 {
-    return (struct wal_config){r->f.disk, LOG_DIR, WAL_SEGMENT_BYTES_MIN, false};
+    return (struct wal_config){.vfs = r->f.disk, .dir = LOG_DIR, .segment_bytes = WAL_SEGMENT_BYTES_MIN};
 }
 
 struct search {
