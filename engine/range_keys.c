@@ -4,25 +4,32 @@
 /* Each further 256 bytes of a key count as one more key towards a step's limit. */
 #define KEY_BYTES_PER_LOOK 256u
 
+/* It writes in place, because copying a struct whose fields were just written stalls the CPU. */
+static inline void describe(struct kv_view *kv, const struct key_version *v)
+{
+    kv->create_revision = v->create_revision;
+    kv->mod_revision = v->mod.main;
+    kv->version = v->version;
+    kv->lease = v->lease;
+}
+
 struct kv_view range_key_view(struct slice key, const struct key_version *v)
 {
-    return (struct kv_view){.key = key,
-                            .create_revision = v->create_revision,
-                            .mod_revision = v->mod.main,
-                            .version = v->version,
-                            .lease = v->lease};
+    struct kv_view kv = {.key = key};
+    describe(&kv, v);
+    return kv;
 }
 
 bool range_keys_next(struct range_read *rr, struct key_step *s)
 {
-    for (struct slice key; s->n_looks < ENGINE_STEP_KEYS;) {
-        s->has_ended = !index_cursor_next(&rr->cursor, &key, &s->version);
+    while (s->n_looks < ENGINE_STEP_KEYS) {
+        s->has_ended = !index_cursor_next(&rr->cursor, &s->kv.key, &s->version);
         if (s->has_ended) {
             return false;
         }
-        s->n_looks += 1 + key.len / KEY_BYTES_PER_LOOK;
+        s->n_looks += 1 + s->kv.key.len / KEY_BYTES_PER_LOOK;
         if (range_passes(rr->r, &s->version)) {
-            s->kv = range_key_view(key, &s->version);
+            describe(&s->kv, &s->version);
             return true;
         }
     }
