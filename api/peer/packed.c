@@ -15,6 +15,9 @@
 #define PAIRS_FORMAT 1u
 /* zstd's fastest ordinary level, so that compressing does not slow down a fast link much. */
 #define LEVEL 1
+#define HASTY_LEVEL (-1000) /* it finds only long repetitions, and copies the rest */
+#define FIRST_BYTES (2u << 20) /* so much goes out before the link is judged */
+#define SLOW_NS_PER_BYTE 10u   /* 100 MB/s, which a link of one gigabit just exceeds */
 #define WINDOW_LOG_MAX 20 /* a zstd window of 1 MiB, which bounds the receiver's memory */
 
 size_t transfer_headers(const struct transfer *t, struct transfer_text *text,
@@ -50,16 +53,21 @@ enum err transfer_of_request(const struct http_request *r, struct transfer *out)
     return OK;
 }
 
-enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, struct bytes *out,
+bool packed_is_hasty(uint64_t plain_bytes, uint64_t waited_ns)
+{
+    return plain_bytes >= FIRST_BYTES && waited_ns / SLOW_NS_PER_BYTE < plain_bytes;
+}
+
+enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty, struct bytes *out,
                        struct err_ctx *ec)
 {
     static_assert(SNAPSHOT_PIECE_BYTES <= 1u << WINDOW_LOG_MAX, "the receiver takes every frame");
     if (*packer == NULL) {
         *packer = ZSTD_createCCtx();
         ASSERT(*packer != NULL);
-        (void)ZSTD_CCtx_setParameter(*packer, ZSTD_c_compressionLevel, LEVEL);
         (void)ZSTD_CCtx_setParameter(*packer, ZSTD_c_checksumFlag, 1);
     }
+    (void)ZSTD_CCtx_setParameter(*packer, ZSTD_c_compressionLevel, is_hasty ? HASTY_LEVEL : LEVEL);
     size_t room = ZSTD_compressBound(plain.len);
     bytes_reset(out);
     size_t n = ZSTD_compress2(*packer, bytes_reserve(out, room), room, plain.data, plain.len);

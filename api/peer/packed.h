@@ -42,10 +42,13 @@ size_t transfer_headers(const struct transfer *t, struct transfer_text *text,
 /* Reads a transfer from the headers of a request. Returns ERR_INVALID if they are malformed. */
 MUST_CHECK enum err transfer_of_request(const struct http_request *r, struct transfer *out);
 
-/* Compresses `plain` into one frame, which replaces the contents of `out`. *packer is created at
- * the first call. */
-MUST_CHECK enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, struct bytes *out,
-                                  struct err_ctx *ec);
+/* Whether the link is so fast that compressing would take more time than it saves. The sender has
+ * packed `plain_bytes` so far, and has spent `waited_ns` between the pieces. */
+bool packed_is_hasty(uint64_t plain_bytes, uint64_t waited_ns);
+/* Compresses `plain` into one frame, which replaces the contents of `out`. A hasty frame is hardly
+ * smaller than `plain`. *packer is created at the first call. */
+MUST_CHECK enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty,
+                                  struct bytes *out, struct err_ctx *ec);
 /* Decompresses the next bytes of the body, which may end within a frame, and passes the result to
  * `write` in pieces of bounded size. *unpacker is created at the first call. Returns ERR_CORRUPT,
  * or an error of `write`. */

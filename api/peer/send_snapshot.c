@@ -64,6 +64,8 @@ struct snapshot_send {
     bool packs, pairs;
     uint64_t skip; /* bytes that the other side has, and that are still to be passed over */
     ZSTD_CCtx *packer;
+    uint64_t packed_bytes, packed_at_ns; /* plain bytes of all pieces so far, and when the last was ready */
+    uint64_t waited_ns;                  /* between the pieces */
     struct bytes plain;
     struct bytes back; /* empty: to be filled */
     enum err err;
@@ -195,6 +197,7 @@ static enum err read_piece(struct snapshot_send *s, size_t room, struct bytes *o
 static void work_run(uv_work_t *work)
 {
     struct snapshot_send *s = work->data;
+    s->waited_ns += s->packed_bytes > 0 && s->skip == 0 ? clock_now_ns(s->t->cfg.clock) - s->packed_at_ns : 0;
     if (s->snapshot == NULL) {
         struct engine *e = member_engine(s->t->member);
         enum record_form form = s->extras >= PEER_EXTRAS_STORED_RECORDS ? FORM_UNCHANGED : FORM_PLAIN;
@@ -209,7 +212,9 @@ static void work_run(uv_work_t *work)
         s->err = read_piece(s, SNAPSHOT_PIECE_BYTES, s->packs ? &s->plain : &s->back);
     }
     if (s->err == OK && s->skip == 0 && s->packs) {
-        s->err = packed_encode(&s->packer, bytes_slice(&s->plain), &s->back, &s->ec);
+        s->err = packed_encode(&s->packer, bytes_slice(&s->plain), packed_is_hasty(s->packed_bytes, s->waited_ns), &s->back, &s->ec);
+        s->packed_bytes += s->plain.len;
+        s->packed_at_ns = clock_now_ns(s->t->cfg.clock);
     }
 }
 

@@ -337,8 +337,44 @@ static void pack_page(struct bytes *frames)
 {
     static const uint8_t page[0x1000] = {1, 2, 3};
     ZSTD_CCtx *packer = NULL;
-    assert_int_equal(packed_encode(&packer, slice_of(page, sizeof(page)), frames, NULL), OK);
+    assert_int_equal(packed_encode(&packer, slice_of(page, sizeof(page)), false, frames, NULL), OK);
     (void)ZSTD_freeCCtx(packer);
+}
+
+static enum err collect(void *out, struct slice plain)
+{
+    bytes_add(out, plain.data, plain.len);
+    return OK;
+}
+
+static void test_only_a_slow_link_gets_small_frames(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t plain_bytes, waited_ms;
+        bool is_hasty;
+    } rows[] = {{0, 0, false}, {1 << 20, 0, false}, {100 << 20, 500, true}, {100 << 20, 2000, false}};
+    struct bytes text = {0}, frame = {0}, back = {0};
+    for (unsigned i = 0; i < 5000; i++) {
+        char line[32];
+        bytes_add(&text, line, (size_t)snprintf(line, sizeof(line), "name: pod-%u\n", i * 7919));
+    }
+    ZSTD_CCtx *packer = NULL;
+    ZSTD_DCtx *unpacker = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        bool is_hasty = packed_is_hasty(rows[i].plain_bytes, rows[i].waited_ms * 1000000);
+        assert_int_equal(is_hasty, rows[i].is_hasty);
+        assert_int_equal(packed_encode(&packer, bytes_slice(&text), is_hasty, &frame, NULL), OK);
+        assert_int_equal(frame.len > text.len / 2, is_hasty);
+        bytes_reset(&back);
+        assert_int_equal(packed_decode(&unpacker, bytes_slice(&frame), collect, &back, NULL), OK);
+        assert_true(slice_eq(bytes_slice(&back), bytes_slice(&text)));
+    }
+    (void)ZSTD_freeCCtx(packer);
+    (void)ZSTD_freeDCtx(unpacker);
+    bytes_deinit(&text);
+    bytes_deinit(&frame);
+    bytes_deinit(&back);
 }
 
 static void test_packed_bodies_that_are_wrong(void **state)
@@ -612,6 +648,7 @@ int main(void)
         cmocka_unit_test(test_too_short),
         cmocka_unit_test(test_cut_off),
         cmocka_unit_test(test_too_slow),
+        cmocka_unit_test(test_only_a_slow_link_gets_small_frames),
         cmocka_unit_test(test_packed_bodies_that_are_wrong),
         cmocka_unit_test(test_a_resumed_one_is_checked_whole),
         cmocka_unit_test(test_a_parked_one_gives_way),
