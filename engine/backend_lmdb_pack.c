@@ -174,7 +174,8 @@ static enum err delete_below(struct deletion *d, uint64_t number, unsigned depth
     for (size_t i = 0; e == OK && i < branch.n_nodes && d->n_seen < end; i++) {
         size_t child_end = i + 1 < branch.n_nodes ? d->n_seen : end;
         while (child_end < end &&
-               slice_cmp(d->keys[child_end], lmdb_page_node(branch.data, LMDB_BRANCH, i + 1).key) < 0) {
+               slice_cmp(d->keys[child_end], lmdb_page_node(branch.data, LMDB_BRANCH, i + 1).key) <
+                   0) {
             child_end++;
         }
         uint64_t child = lmdb_page_node(branch.data, LMDB_BRANCH, i).page;

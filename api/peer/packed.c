@@ -15,10 +15,10 @@
 #define PAIRS_FORMAT 1u
 /* zstd's fastest ordinary level, so that compressing does not slow down a fast link much. */
 #define LEVEL 1
-#define HASTY_LEVEL (-1000) /* it finds only long repetitions, and copies the rest */
+#define HASTY_LEVEL (-1000)    /* it finds only long repetitions, and copies the rest */
 #define FIRST_BYTES (2u << 20) /* so much goes out before the link is judged */
 #define SLOW_NS_PER_BYTE 10u   /* 100 MB/s, which a link of one gigabit just exceeds */
-#define WINDOW_LOG_MAX 20 /* a zstd window of 1 MiB, which bounds the receiver's memory */
+#define WINDOW_LOG_MAX 20      /* a zstd window of 1 MiB, which bounds the receiver's memory */
 
 size_t transfer_headers(const struct transfer *t, struct transfer_text *text,
                         struct peer_header *out)

@@ -13,7 +13,8 @@ static const struct wal_identity owner = {7, 9};
 /* A log of a killed process: no mark follows the last batch. Batch i has index and term i. */
 static struct wal_config killed_log(struct wal_witness *witness)
 {
-    struct wal_config cfg = {.vfs = vfs_mem_create(), .dir = "wal", .segment_bytes = WAL_SEGMENT_BYTES_MIN};
+    struct wal_config cfg = {
+        .vfs = vfs_mem_create(), .dir = "wal", .segment_bytes = WAL_SEGMENT_BYTES_MIN};
     struct wal *w = NULL;
     assert_int_equal(wal_create(&cfg, owner, 1, &w, NULL), OK);
     assert_int_equal(wal_witness_begin(w, 0, NULL), OK);

@@ -9,7 +9,8 @@
 
 static struct wal_config log_config(struct rig *r)
 {
-    return (struct wal_config){.vfs = r->f.disk, .dir = LOG_DIR, .segment_bytes = WAL_SEGMENT_BYTES_MIN};
+    return (struct wal_config){
+        .vfs = r->f.disk, .dir = LOG_DIR, .segment_bytes = WAL_SEGMENT_BYTES_MIN};
 }
 
 struct search {
