@@ -37,8 +37,10 @@ class Subject:
 
 
 def environment() -> dict[str, str]:
-    return {name: value for name, value in os.environ.items()
+    """Without the host's OpenSSL configuration, which may prefer slower key exchanges than Go's."""
+    kept = {name: value for name, value in os.environ.items()
             if not name.upper().startswith(("ETCD", "PINTLECTL_", "HTTP_PROXY", "HTTPS_PROXY"))}
+    return {"OPENSSL_CONF": os.devnull} | kept
 
 
 def cpu_seconds(pid: int) -> float:
