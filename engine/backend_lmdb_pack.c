@@ -69,7 +69,12 @@ static enum err delete_up_to(struct deletion *d, size_t end, struct err_ctx *ec)
 static enum err take_out(struct lmdb *l, struct pair *p, struct err_ctx *ec)
 {
     MDB_val key = val_of(p->key);
-    int rc = mdb_del(l->txn, l->current->dbis[BUCKET_KEY], &key, NULL);
+    MDB_val found;
+    int rc = mdb_get(l->txn, l->current->dbis[BUCKET_KEY], &key, &found);
+    if (rc == MDB_SUCCESS && !slice_eq(slice_of(found.mv_data, found.mv_size), p->value)) {
+        return OK; /* the key is damaged, and names another record, which must stay */
+    }
+    rc = rc == MDB_SUCCESS ? mdb_del(l->txn, l->current->dbis[BUCKET_KEY], &key, NULL) : rc;
     p->is_out = rc == MDB_SUCCESS;
     return p->is_out || rc == MDB_NOTFOUND ? OK : lmdb_failed_write(l, rc, "move a record", ec);
 }
