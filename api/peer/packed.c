@@ -53,9 +53,13 @@ enum err transfer_of_request(const struct http_request *r, struct transfer *out)
     return OK;
 }
 
-bool packed_is_hasty(uint64_t plain_bytes, uint64_t waited_ns)
+enum packed_pace packed_next_pace(enum packed_pace pace, uint64_t plain_bytes, uint64_t waited_ns)
 {
-    return plain_bytes >= FIRST_BYTES && waited_ns / SLOW_NS_PER_BYTE < plain_bytes;
+    bool is_fast = plain_bytes >= FIRST_BYTES && waited_ns / SLOW_NS_PER_BYTE < plain_bytes;
+    if (pace == PACKED_UNKNOWN_LINK) {
+        return is_fast ? PACKED_FAST_LINK : pace;
+    }
+    return is_fast ? pace : PACKED_SLOW_LINK;
 }
 
 enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty, struct bytes *out,

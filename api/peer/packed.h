@@ -42,9 +42,12 @@ size_t transfer_headers(const struct transfer *t, struct transfer_text *text,
 /* Reads a transfer from the headers of a request. Returns ERR_INVALID if they are malformed. */
 MUST_CHECK enum err transfer_of_request(const struct http_request *r, struct transfer *out);
 
-/* Whether the link is so fast that compressing would take more time than it saves. The sender has
- * packed `plain_bytes` so far, and has spent `waited_ns` between the pieces. */
-bool packed_is_hasty(uint64_t plain_bytes, uint64_t waited_ns);
+/* On a fast link, compressing would take more time than it saves. A slow one can seem fast while the
+ * data compresses well, so a link that has proved slow without compression counts as slow for good. */
+enum packed_pace { PACKED_UNKNOWN_LINK, PACKED_FAST_LINK, PACKED_SLOW_LINK };
+
+/* The sender has packed `plain_bytes` so far, and has spent `waited_ns` between the pieces. */
+enum packed_pace packed_next_pace(enum packed_pace pace, uint64_t plain_bytes, uint64_t waited_ns);
 /* Compresses `plain` into one frame, which replaces the contents of `out`. A hasty frame is hardly
  * smaller than `plain`. *packer is created at the first call. */
 MUST_CHECK enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty,

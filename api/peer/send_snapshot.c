@@ -65,6 +65,7 @@ struct snapshot_send {
     uint64_t skip; /* bytes that the other side has, and that are still to be passed over */
     ZSTD_CCtx *packer;
     uint64_t packed_bytes, packed_at_ns; /* plain bytes of all pieces so far, and when the last was ready */
+    enum packed_pace pace;
     uint64_t waited_ns;                  /* between the pieces */
     struct bytes plain;
     struct bytes back; /* empty: to be filled */
@@ -212,7 +213,8 @@ static void work_run(uv_work_t *work)
         s->err = read_piece(s, SNAPSHOT_PIECE_BYTES, s->packs ? &s->plain : &s->back);
     }
     if (s->err == OK && s->skip == 0 && s->packs) {
-        s->err = packed_encode(&s->packer, bytes_slice(&s->plain), packed_is_hasty(s->packed_bytes, s->waited_ns), &s->back, &s->ec);
+        s->pace = packed_next_pace(s->pace, s->packed_bytes, s->waited_ns);
+        s->err = packed_encode(&s->packer, bytes_slice(&s->plain), s->pace == PACKED_FAST_LINK, &s->back, &s->ec);
         s->packed_bytes += s->plain.len;
         s->packed_at_ns = clock_now_ns(s->t->cfg.clock);
     }

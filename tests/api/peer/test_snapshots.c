@@ -353,7 +353,9 @@ static void test_only_a_slow_link_gets_small_frames(void **state)
     static const struct {
         uint64_t plain_bytes, waited_ms;
         bool is_hasty;
-    } rows[] = {{0, 0, false}, {1 << 20, 0, false}, {100 << 20, 500, true}, {100 << 20, 2000, false}};
+    } rows[] = {{0, 0, false}, {1 << 20, 0, false}, {100 << 20, 500, true}, {110 << 20, 2000, false},
+                {900 << 20, 3000, false}};
+    enum packed_pace pace = PACKED_UNKNOWN_LINK;
     struct bytes text = {0}, frame = {0}, back = {0};
     for (unsigned i = 0; i < 5000; i++) {
         char line[32];
@@ -362,7 +364,8 @@ static void test_only_a_slow_link_gets_small_frames(void **state)
     ZSTD_CCtx *packer = NULL;
     ZSTD_DCtx *unpacker = NULL;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        bool is_hasty = packed_is_hasty(rows[i].plain_bytes, rows[i].waited_ms * 1000000);
+        pace = packed_next_pace(pace, rows[i].plain_bytes, rows[i].waited_ms * 1000000);
+        bool is_hasty = pace == PACKED_FAST_LINK;
         assert_int_equal(is_hasty, rows[i].is_hasty);
         assert_int_equal(packed_encode(&packer, bytes_slice(&text), is_hasty, &frame, NULL), OK);
         assert_int_equal(frame.len > text.len / 2, is_hasty);
