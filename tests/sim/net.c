@@ -19,6 +19,7 @@
 #include "raft/peer/codec.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
+#include "tests/sim/patience.h"
 
 #define JAM_NS (5000u * MS) /* LINK_READ_TIMEOUT_MS */
 #define PAUSED_NS_MAX (60000u * MS) /* a message for a process that stands still for longer is lost */
@@ -95,6 +96,9 @@ static void news_event(struct sim *s, struct event *e)
 {
     struct news *x = e->p;
     sim_note(s, e->node, x->id + (uint64_t)x->kind, "link to m%" PRIu64 ": news %d", x->id & 0xffffu, (int)x->kind);
+    if (x->kind == LINK_NEWS_UNREACHABLE) {
+        patience_link_failed(e->node, x->id);
+    }
     member_link_news(e->node->m, x->id, x->kind);
     node_wake(e->node);
     free(x);

@@ -141,6 +141,17 @@ static bool mind_deadlines(struct sim *s)
 
 /* --- the faults --- */
 
+/* The leader then probes from the last acknowledged entry. As in etcd, the follower takes nothing
+ * from an append that begins below its commit index, and its answer waits for the sync. */
+void patience_link_failed(struct node *n, uint64_t peer)
+{
+    struct sim *s = n->sim;
+    const struct node *follower = sim_node_of(s, peer);
+    if (s->patience != NULL && n == sim_leader(s) && follower != NULL && follower->disk_hung) {
+        s->patience->is_harmless = false;
+    }
+}
+
 static void stall_disk(struct node *victim, bool on)
 {
     victim->disk_hung = on;

@@ -21,5 +21,7 @@ void patience_answered(struct patient_call *call, const struct member_op *op);
 /* In client.c. NULL: the member has not taken it. The op lasts until its answer. */
 struct member_op *client_attempt(struct node *n, bool writes, struct member_caller caller,
                                  struct patient_call *call);
+/* A member has learned that a message to `peer` was lost. */
+void patience_link_failed(struct node *n, uint64_t peer);
 
 #endif
