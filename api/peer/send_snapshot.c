@@ -66,7 +66,7 @@ struct snapshot_send {
     ZSTD_CCtx *packer;
     uint64_t packed_bytes, packed_at_ns; /* plain bytes of all pieces so far, and when the last was ready */
     enum packed_pace pace;
-    uint64_t waited_ns;                  /* between the pieces */
+    uint64_t waited_ns;                  /* the time between all pieces so far, which the link and the receiver took */
     struct bytes plain;
     struct bytes back; /* empty: to be filled */
     enum err err;

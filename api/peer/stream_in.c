@@ -15,8 +15,8 @@ struct stream_in {
     bool told;     /* and the link knows */
     bool received; /* bytes that the link has not heard of */
     bool broken;   /* given up by this side: `outcome`, `reason` */
-    bool borrowed; /* the member, from the first message of a read until give_back */
-    size_t n_items; /* messages and entries since then */
+    bool borrowed; /* this loop holds the member, from the first message of a read until give_back */
+    size_t n_items; /* the messages and entries that were delivered after the last give_back */
     enum peer_outcome outcome;
     char reason[PEER_REASON_BYTES];
 };
@@ -124,7 +124,8 @@ static bool on_data(struct net_call *c, struct slice piece)
     metrics_count(s->q.conn.peer->metrics.received_bytes, piece.len);
     size_t n_before = s->n_items;
     s->broken = !decode(s, piece);
-    /* libcurl hands over each chunk of a read by itself. The member waits only for further short ones. */
+    /* libcurl hands over a read chunk by chunk. Keep the member for the next chunk only if this one
+     * has completed a message, and little work has gathered. */
     if (s->n_items == n_before || s->n_items > MEMBER_BORROWED_WORK_MAX) {
         give_back(s);
     }
