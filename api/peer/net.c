@@ -6,9 +6,11 @@
 #include "api/peer/net.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "api/peer/limits.h"
@@ -26,10 +28,13 @@ struct net {
     struct net_call **touched_last;
 };
 
+/* libcurl 7.88 closes a socket that has not connected before it says so, and another thread can then
+ * get its number. libuv therefore watches a duplicate, which stays open until the watch ends. */
 struct net_socket {
     uv_poll_t poll;
     struct net *net;
-    curl_socket_t fd;
+    curl_socket_t fd; /* libcurl's */
+    int duplicate;    /* owned */
 };
 
 /* --- after libcurl has run ---------------------------------------------------------------------------------- */
@@ -259,6 +264,7 @@ static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, vo
             (void)curl_multi_assign(n->multi, fd, NULL);
             (void)uv_poll_stop(&s->poll);
             uv_close((uv_handle_t *)&s->poll, on_socket_closed);
+            (void)close(s->duplicate);
         }
         return 0;
     }
@@ -266,8 +272,11 @@ static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, vo
         s = xcalloc(1, sizeof(*s));
         s->net = n;
         s->fd = fd;
-        int status = uv_poll_init(loop_uv(n->loop), &s->poll, fd);
+        s->duplicate = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+        int status = s->duplicate < 0 ? uv_translate_sys_error(errno)
+                                      : uv_poll_init(loop_uv(n->loop), &s->poll, s->duplicate);
         if (status != 0) {
+            (void)close(s->duplicate);
             free(s);
             fail_unwatched(easy, status);
             return 0;

@@ -1,6 +1,7 @@
 /* test_net.c - a socket that cannot be watched or stays silent ends only its own transfer. */
 #include <ares.h>
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -149,12 +150,58 @@ static void a_lookup_without_an_answer_is_given_up(void **state)
     loop_destroy(&run.loop);
 }
 
+/* Replaces libuv's, which forbids closing a descriptor that it still watches. */
+int uv_poll_stop(uv_poll_t *handle)
+{
+    int (*real)(uv_poll_t *) = NULL;
+    *(void **)&real = dlsym(RTLD_NEXT, "uv_poll_stop");
+    int fd = -1;
+    assert_int_equal(uv_fileno((uv_handle_t *)handle, &fd), 0);
+    assert_int_not_equal(fcntl(fd, F_GETFD), -1);
+    return real(handle);
+}
+
+/* Fills the listener's queue, after which the kernel ignores whoever else dials it. */
+static int fill_queue(int listener)
+{
+    struct sockaddr_in address;
+    socklen_t length = sizeof(address);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &length), 0);
+    assert_int_equal(listen(listener, 0), 0);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&address, length), 0);
+    return fd;
+}
+
+static void a_silent_address_is_given_up(void **state)
+{
+    (void)state;
+    struct run run = {
+        .loop = loop_create(0), .listener = socket(AF_INET, SOCK_STREAM, 0), .n_watches = 1};
+    will_return_always(uv_poll_init, &run);
+    char url[URL_BYTES];
+    listen_at(run.listener, "http", url);
+    int filler = fill_queue(run.listener);
+    const struct net_ops ops = {.ended = stop_loop};
+    struct net *net = net_create(run.loop, NULL, 200);
+    struct call call = {.run = &run};
+    net_start(net, &call.net, &ops,
+              &(struct net_request){.method = "GET", .url = url, .path = "/"});
+    loop_run(run.loop);
+    assert_int_equal(call.net.result, CURLE_OPERATION_TIMEDOUT);
+    net_destroy(&net);
+    loop_destroy(&run.loop);
+    (void)close(filler);
+    (void)close(run.listener);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_other_transfers_go_on),
         cmocka_unit_test(a_handshake_without_an_answer_is_given_up),
         cmocka_unit_test(a_lookup_without_an_answer_is_given_up),
+        cmocka_unit_test(a_silent_address_is_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
