@@ -258,7 +258,6 @@ class Twins(unittest.TestCase):
             Step("user add eve", stdin="a\nb\n"),
             Step("user add eve", stdin="\n"),
             Step("user add eve --interactive=false", stdin="word\n"),
-            Step("user add sue --interactive=false", stdin="\n"),
             Step("user add ann --no-password", formats=("json",)),
             Step("user add joe:x --new-user-password y", formats=("fields",)),
             Step("user list", formats=FORMATS, old=False),

@@ -222,8 +222,11 @@ enum err text_words(const char *line, void (*word)(void *arg, struct slice w), v
     for (const char *s = line; *s != '\0';) {
         bool quote = *s == '"' || *s == '\'';
         size_t n = quote ? quoted_len(s) : bare_len(s);
+        if (n == 0 && quote) {
+            return err_set(why, ERR_INVALID, "a quote is not closed");
+        }
         if (n == 0) {
-            s++; /* a blank, or a quote without an end */
+            s++; /* a blank */
             continue;
         }
         if (*s == '"') {

@@ -30,7 +30,7 @@ MUST_CHECK enum err text_uint(const char *s, unsigned base, uint64_t *out, struc
 MUST_CHECK enum err text_bool(const char *s, bool *out, struct err_ctx *why);
 
 /* The words of a line: bare, 'literal' or "with escapes". Calls `word` for each.
- * ERR_INVALID: a bad escape. */
+ * ERR_INVALID: a bad escape, or a quote that is not closed. */
 MUST_CHECK enum err text_words(const char *line, void (*word)(void *arg, struct slice w), void *arg,
                                struct err_ctx *why);
 

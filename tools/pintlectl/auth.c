@@ -9,13 +9,6 @@
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
 
-static void need_args(const struct ctl *ctl, size_t n, const char *text)
-{
-    if (ctl->n_args != n) {
-        ctl_fail(EXIT_BAD_ARGS, "%s", text);
-    }
-}
-
 /* A call whose answer is nothing but a header, which is the first field of all of them. */
 struct plain {
     const char *path;
@@ -36,16 +29,8 @@ static bool run_plain(struct ctl *ctl, const struct plain *p)
 
 /* ---- auth ---- */
 
-static void no_args(const struct ctl *ctl)
-{
-    if (ctl->n_args != 0) {
-        ctl_fail(EXIT_BAD_ARGS, "%s command does not accept any arguments", ctl->command->path);
-    }
-}
-
 int auth_status_run(struct ctl *ctl)
 {
-    no_args(ctl);
     Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
     ctl_connect(ctl);
     Etcdserverpb__AuthStatusResponse *r =
@@ -81,7 +66,6 @@ static void make_root_role(struct ctl *ctl, deadline_ns deadline)
 
 int auth_enable_run(struct ctl *ctl)
 {
-    no_args(ctl);
     ctl_connect(ctl);
     deadline_ns deadline = ctl_deadline(ctl);
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
@@ -103,7 +87,6 @@ int auth_enable_run(struct ctl *ctl)
 
 int auth_disable_run(struct ctl *ctl)
 {
-    no_args(ctl);
     Etcdserverpb__AuthDisableRequest request = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
     ctl_connect(ctl);
     protobuf_c_message_free_unpacked(
@@ -116,17 +99,24 @@ int auth_disable_run(struct ctl *ctl)
 
 /* ---- user ---- */
 
+/* An empty password usually comes from a variable that is not set. */
+static const char *not_empty(const char *password)
+{
+    if (*password == '\0') {
+        ctl_fail(EXIT_BAD_ARGS, "empty password");
+    }
+    return password;
+}
+
 static const char *new_password(struct ctl *ctl, const char *user)
 {
     if (!flag_yes(&ctl->flags, OPT_INTERACTIVE)) {
-        return ctl_read_word(ctl);
+        return not_empty(ctl_ask_password(ctl, NULL));
     }
     struct bytes prompt = {0};
     bytes_printf(&prompt, "Password of %s: ", user);
-    const char *first = ctl_ask_password(ctl, cli_dup(ctl->arena, prompt.data, prompt.len));
-    if (*first == '\0') {
-        ctl_fail(EXIT_BAD_ARGS, "empty password");
-    }
+    const char *first =
+        not_empty(ctl_ask_password(ctl, cli_dup(ctl->arena, prompt.data, prompt.len)));
     bytes_reset(&prompt);
     bytes_printf(&prompt, "Type password of %s again for confirmation: ", user);
     const char *second = ctl_ask_password(ctl, cli_dup(ctl->arena, prompt.data, prompt.len));
@@ -139,21 +129,20 @@ static const char *new_password(struct ctl *ctl, const char *user)
 
 int user_add_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "user add command requires user name as its argument");
     const char *user = ctl->args[0];
-    const char *password = "";
+    const char *password = flag_text(&ctl->flags, OPT_NEW_USER_PASSWORD);
     const char *colon = strchr(user, ':');
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     options.no_password = flag_yes(&ctl->flags, OPT_NO_PASSWORD);
-    if (options.no_password) {
-        password = "";
-    } else if (*flag_text(&ctl->flags, OPT_NEW_USER_PASSWORD) != '\0') {
-        password = flag_text(&ctl->flags, OPT_NEW_USER_PASSWORD);
+    if (options.no_password && *password != '\0') {
+        ctl_fail(EXIT_BAD_ARGS, "--no-password and --new-user-password are mutually exclusive");
+    } else if (options.no_password || *password != '\0') {
+        /* The whole argument is the name, even with a colon. */
     } else if (colon == user) {
         ctl_fail(EXIT_BAD_ARGS, "empty user name is not allowed");
     } else if (colon != NULL) {
         user = cli_dup(ctl->arena, user, (size_t)(colon - user));
-        password = colon + 1;
+        password = not_empty(colon + 1);
     } else {
         password = new_password(ctl, user);
     }
@@ -170,7 +159,6 @@ int user_add_run(struct ctl *ctl)
 
 int user_delete_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "user delete command requires user name as its argument");
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
     request.name = text_field(ctl->args[0]);
     if (!run_plain(ctl, &(struct plain){"/etcdserverpb.Auth/UserDelete", &request.base,
@@ -182,7 +170,6 @@ int user_delete_run(struct ctl *ctl)
 
 int user_passwd_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "user passwd command requires user name as its argument");
     Etcdserverpb__AuthUserChangePasswordRequest request =
         ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
     request.name = text_field(ctl->args[0]);
@@ -197,7 +184,6 @@ int user_passwd_run(struct ctl *ctl)
 
 int user_grant_role_run(struct ctl *ctl)
 {
-    need_args(ctl, 2, "user grant command requires user name and role name as its argument");
     Etcdserverpb__AuthUserGrantRoleRequest request =
         ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
     request.user = text_field(ctl->args[0]);
@@ -212,7 +198,6 @@ int user_grant_role_run(struct ctl *ctl)
 
 int user_revoke_role_run(struct ctl *ctl)
 {
-    need_args(ctl, 2, "user revoke-role requires user name and role name as its argument");
     Etcdserverpb__AuthUserRevokeRoleRequest request =
         ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
     request.name = text_field(ctl->args[0]);
@@ -238,7 +223,6 @@ static void print_role(struct ctl *ctl, const char *name,
 
 int user_get_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "user get command requires user name as its argument");
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
     request.name = text_field(ctl->args[0]);
     ctl_connect(ctl);
@@ -268,7 +252,6 @@ int user_get_run(struct ctl *ctl)
 
 int user_list_run(struct ctl *ctl)
 {
-    need_args(ctl, 0, "user list command requires no arguments");
     Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
     ctl_connect(ctl);
     Etcdserverpb__AuthUserListResponse *r =
@@ -363,7 +346,6 @@ static void print_role(struct ctl *ctl, const char *name,
 
 int role_add_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "role add command requires role name as its argument");
     Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
     request.name = text_field(ctl->args[0]);
     if (!run_plain(ctl, &(struct plain){"/etcdserverpb.Auth/RoleAdd", &request.base,
@@ -375,7 +357,6 @@ int role_add_run(struct ctl *ctl)
 
 int role_delete_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "role delete command requires role name as its argument");
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     request.role = text_field(ctl->args[0]);
     if (!run_plain(ctl, &(struct plain){"/etcdserverpb.Auth/RoleDelete", &request.base,
@@ -387,7 +368,6 @@ int role_delete_run(struct ctl *ctl)
 
 int role_get_run(struct ctl *ctl)
 {
-    need_args(ctl, 1, "role get command requires role name as its argument");
     ctl_connect(ctl);
     Etcdserverpb__AuthRoleGetResponse *r = get_role(ctl, ctl->args[0]);
     print_role(ctl, ctl->args[0], r);
@@ -397,7 +377,6 @@ int role_get_run(struct ctl *ctl)
 
 int role_list_run(struct ctl *ctl)
 {
-    need_args(ctl, 0, "role list command requires no arguments");
     Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
     ctl_connect(ctl);
     Etcdserverpb__AuthRoleListResponse *r =
@@ -426,6 +405,9 @@ static struct key_range permission_range(const struct ctl *ctl, size_t first)
     if (prefix && from_key && (key.len == 0 || !has_end)) {
         ctl_fail(EXIT_BAD_ARGS, "--from-key and --prefix flags are mutually exclusive");
     }
+    if (key.len == 0 && has_end && *ctl->args[first + 1] != '\0') {
+        ctl_fail(EXIT_BAD_ARGS, "unexpected endkey argument with an empty key");
+    }
     if (key.len == 0) {
         return (struct key_range){slice_of("\0", 1), slice_of("\0", prefix || from_key ? 1 : 0)};
     }
@@ -443,10 +425,6 @@ static struct key_range permission_range(const struct ctl *ctl, size_t first)
 int role_grant_permission_run(struct ctl *ctl)
 {
     static const char *const types[] = {"read", "write", "readwrite"};
-    if (ctl->n_args < 3) {
-        ctl_fail(EXIT_BAD_ARGS, "role grant command requires role name, permission type, and key "
-                                "[endkey] as its argument");
-    }
     size_t type = 0;
     while (type < ARRAY_LEN(types) && strcasecmp(types[type], ctl->args[1]) != 0) {
         type++;
@@ -473,11 +451,6 @@ int role_grant_permission_run(struct ctl *ctl)
 
 int role_revoke_permission_run(struct ctl *ctl)
 {
-    if (ctl->n_args < 2) {
-        ctl_fail(
-            EXIT_BAD_ARGS,
-            "role revoke-permission command requires role name and key [endkey] as its argument");
-    }
     struct key_range range = permission_range(ctl, 1);
     Etcdserverpb__AuthRoleRevokePermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;

@@ -79,9 +79,6 @@ static bool lacks_match(const struct ctl *ctl, const void *answer)
 
 int clients_run(struct ctl *ctl)
 {
-    if (ctl->n_args > 1) {
-        ctl_fail(EXIT_BAD_ARGS, "clients takes at most one prefix");
-    }
     Pintlepb__ClientsRequest request = PINTLEPB__CLIENTS_REQUEST__INIT;
     request.limit = usage_flag_count(&ctl->flags, OPT_LIMIT);
     request.prefix = binary(slice_str(ctl->n_args == 1 ? ctl->args[0] : ""));

@@ -20,6 +20,12 @@ enum command_group {
     N_GROUPS
 };
 
+/* How many arguments a command takes. */
+struct arity {
+    size_t min, max;
+    const char *refusal; /* in etcdctl's words, if it has any; may be NULL if `min` is 0 */
+};
+
 struct command {
     const char *path; /* "endpoint health" */
     const char *use;  /* what stands behind the path in the usage line */
@@ -28,9 +34,12 @@ struct command {
     int (*run)(struct ctl *ctl); /* the exit code; NULL: a group of commands */
     enum command_group group;    /* of those without parents */
     bool any_place;              /* its flags are its children's, too */
+    struct arity arity;
 };
 
 extern const struct command commands[]; /* in order of registration, ended by one without a path */
+/* Ends the program unless the command takes so many arguments. */
+void command_check_arity(const struct command *c, size_t n_args);
 const char *command_name(const struct command *c); /* the last word of its path */
 /* `parent` NULL: it has no parent. */
 bool command_is_child(const struct command *parent, const struct command *c);

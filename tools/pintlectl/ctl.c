@@ -177,8 +177,8 @@ void ctl_split_user(struct ctl *ctl, const char *user, const char *password, con
         o->user = cli_dup(ctl->arena, user, (size_t)(colon - user));
         o->password = colon + 1;
     }
-    /* Without a name or a password nobody logs in. */
-    if (*o->user == '\0' || *o->password == '\0') {
+    /* Half a login is sent too. Otherwise the command would run as a certificate's user. */
+    if (*o->user == '\0' && *o->password == '\0') {
         o->user = NULL;
     }
 }

@@ -93,14 +93,15 @@ int64_t ctl_lease_id(const char *text);
  * false: the word is neither, and `why` says that it is no number. */
 MUST_CHECK bool ctl_member_id(struct ctl *ctl, const char *word, uint64_t *id, struct err_ctx *why);
 
-/* All of standard input; at most CTL_STDIN_MAX bytes. */
+/* Wait for standard input, and append what has come. false: it has ended. An error ends the
+ * program, and so do more than CTL_STDIN_MAX bytes. */
 #define CTL_STDIN_MAX (512u * 1024u * 1024u)
-void ctl_read_stdin(struct bytes *out);
-/* Ask for a password on the terminal, or take a line of what stands in its place. The arena's. */
+bool ctl_read_more(struct bytes *out);
+/* Whether standard input has bytes, or has ended, within this time. -1 waits for ever. */
+bool ctl_stdin_is_ready(int timeout_ms);
+/* Ask for a password on the terminal, or take the next line of standard input without its line end
+ * and byte-order mark. `prompt` may be NULL. The arena's. */
 const char *ctl_ask_password(struct ctl *ctl, const char *prompt);
-
-/* The first word of the next line of standard input; empty when there is none. The arena's. */
-const char *ctl_read_word(struct ctl *ctl);
 
 /* Text of an errno as Go has it. */
 const char *ctl_errno(struct arena *a, int errnum);

@@ -350,9 +350,6 @@ static enum endpoint_form endpoint_form_of(const struct ctl *ctl)
 static void check_arguments(const struct ctl *ctl)
 {
     const char *name = ctl->command->path;
-    if (ctl->n_args > 0) {
-        ctl_fail(EXIT_BAD_ARGS, "%s takes no arguments; name members with --endpoints", name);
-    }
     if (flag_number(&ctl->flags, OPT_COMMAND_TIMEOUT) <= 0) {
         ctl_fail(EXIT_BAD_ARGS, "--command-timeout must be above 0");
     }

@@ -132,10 +132,6 @@ static int observe(struct ctl *ctl, struct session *s)
 
 int elect_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1 && ctl->n_args != 2) {
-        ctl_fail(EXIT_BAD_ARGS,
-                 "elect takes one election name argument and an optional proposal argument");
-    }
     bool listen = flag_yes(&ctl->flags, OPT_LISTEN);
     ctl_connect(ctl);
     if (ctl->n_args == 1 && !listen) {

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "tools/cli/text.h"
+#include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/commands.h"
 
 #define PREFIX "ETCDCTL_"
@@ -118,8 +119,10 @@ void environment_apply(struct ctl *ctl)
         variable_name(ctl->flags.flags[i]->name, name);
         const char *value = getenv(name);
         if (!ctl->flags.values[i].given && value != NULL && *value != '\0') {
-            enum err e = flags_set(&ctl->flags, i, value, NULL);
-            (void)e; /* an unusable value leaves the default, as with etcdctl */
+            if (flags_set(&ctl->flags, i, value, NULL) != OK) { /* etcdctl goes on too */
+                advise("ignoring a variable with an unusable value", name,
+                       "give it a value that its flag would take");
+            }
         }
     }
     for (char **p = environ; *p != NULL; p++) {

@@ -23,9 +23,15 @@ static void not_both(const struct flag_set *f)
     }
 }
 
-struct key_range kv_range(const struct flag_set *f)
+static struct kv_args args_of(const struct ctl *ctl)
 {
-    struct slice key = slice_str(f->args[0]);
+    return (struct kv_args){slice_str(ctl->n_args > 0 ? ctl->args[0] : ""),
+                            slice_str(ctl->n_args > 1 ? ctl->args[1] : "")};
+}
+
+/* The range of a key, with an end or not, as --prefix and --from-key have it. */
+static struct key_range range_of(const struct flag_set *f, struct kv_args args)
+{
     bool prefix = flag_yes(f, OPT_PREFIX);
     bool from_key = flag_yes(f, OPT_FROM_KEY);
     if (f->n_args > 1 && (prefix || from_key)) {
@@ -34,12 +40,12 @@ struct key_range kv_range(const struct flag_set *f)
             "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
     }
     if (prefix) {
-        return ctl_prefix_range(f->arena, key);
+        return ctl_prefix_range(f->arena, args.key);
     }
     if (from_key) {
-        return ctl_from_range(key);
+        return ctl_from_range(args.key);
     }
-    return (struct key_range){key, slice_str(f->n_args > 1 ? f->args[1] : "")};
+    return (struct key_range){args.key, args.second};
 }
 
 /* ---- get ---- */
@@ -89,7 +95,8 @@ static void set_bounds(int64_t low, int64_t high, const char *shown, int64_t *mi
     }
 }
 
-void kv_get_request(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
+void kv_get_request(const struct flag_set *f, struct kv_args args,
+                    Etcdserverpb__RangeRequest *out)
 {
     etcdserverpb__range_request__init(out);
     if (f->n_args == 0) {
@@ -111,7 +118,7 @@ void kv_get_request(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
         ctl_fail(EXIT_BAD_FEATURE, "unknown consistency flag %.*s", (int)q.len,
                  (const char *)q.data);
     }
-    struct key_range range = kv_range(f);
+    struct key_range range = range_of(f, args);
     out->key = binary(range.key);
     out->range_end = binary(range.end);
     out->limit = flag_number(f, OPT_LIMIT);
@@ -185,7 +192,7 @@ get_stream(struct ctl *ctl, const Etcdserverpb__RangeRequest *request, deadline_
 int get_run(struct ctl *ctl)
 {
     Etcdserverpb__RangeRequest request;
-    kv_get_request(&ctl->flags, &request);
+    kv_get_request(&ctl->flags, args_of(ctl), &request);
     ctl_connect(ctl);
     deadline_ns deadline = ctl_deadline(ctl);
     Etcdserverpb__RangeResponse *reply =
@@ -217,7 +224,8 @@ static int64_t put_lease(const struct flag_set *f)
     return id;
 }
 
-void kv_put_request(const struct flag_set *f, Etcdserverpb__PutRequest *out)
+void kv_put_request(const struct flag_set *f, struct kv_args args,
+                    Etcdserverpb__PutRequest *out)
 {
     etcdserverpb__put_request__init(out);
     bool ignore_value = flag_yes(f, OPT_IGNORE_VALUE);
@@ -227,12 +235,13 @@ void kv_put_request(const struct flag_set *f, Etcdserverpb__PutRequest *out)
     if (ignore_value && f->n_args > 1) {
         ctl_fail(EXIT_BAD_ARGS, "put command needs only 1 argument when 'ignore-value' is set");
     }
-    out->key = binary(slice_str(f->args[0]));
+    out->key = binary(args.key);
     if (!ignore_value && f->n_args > 1) {
-        out->value = binary(slice_str(f->args[1]));
+        out->value = binary(args.second);
     } else if (!ignore_value) {
         struct bytes input = {0};
-        ctl_read_stdin(&input);
+        while (ctl_read_more(&input)) {
+        }
         if (input.len == 0) {
             ctl_fail(EXIT_BAD_ARGS,
                      "put command needs 1 argument and input from stdin or 2 arguments");
@@ -249,7 +258,7 @@ void kv_put_request(const struct flag_set *f, Etcdserverpb__PutRequest *out)
 int put_run(struct ctl *ctl)
 {
     Etcdserverpb__PutRequest request;
-    kv_put_request(&ctl->flags, &request);
+    kv_put_request(&ctl->flags, args_of(ctl), &request);
     ctl_connect(ctl);
     Etcdserverpb__PutResponse *reply =
         ctl_call(ctl, "/etcdserverpb.KV/Put", &request.base, false,
@@ -261,12 +270,12 @@ int put_run(struct ctl *ctl)
 
 /* ---- del ---- */
 
-static void think_again(const struct flag_set *f)
+static void think_again(struct kv_args args)
 {
     struct bytes key = {0};
     struct bytes end = {0};
-    quote_go(&key, slice_str(f->args[0]));
-    quote_go(&end, slice_str(f->args[1]));
+    quote_go(&key, args.key);
+    quote_go(&end, args.second);
     (void)fprintf(stderr,
                   "Warning: Keys between %.*s and %.*s will be deleted. Please interrupt the "
                   "command within next 2 seconds to cancel. "
@@ -277,17 +286,14 @@ static void think_again(const struct flag_set *f)
     sleep_ms(PAUSE_MS);
 }
 
-void kv_del_request(const struct flag_set *f, Etcdserverpb__DeleteRangeRequest *out)
+void kv_del_request(const struct flag_set *f, struct kv_args args,
+                    Etcdserverpb__DeleteRangeRequest *out)
 {
     etcdserverpb__delete_range_request__init(out);
-    if (f->n_args == 0 || f->n_args > 2) {
-        ctl_fail(EXIT_BAD_ARGS,
-                 "del command needs one argument as key and an optional argument as range_end");
-    }
     not_both(f);
-    struct key_range range = kv_range(f);
+    struct key_range range = range_of(f, args);
     if (f->n_args > 1 && !flag_yes(f, OPT_RANGE)) {
-        think_again(f);
+        think_again(args);
     }
     out->key = binary(range.key);
     out->range_end = binary(range.end);
@@ -297,7 +303,7 @@ void kv_del_request(const struct flag_set *f, Etcdserverpb__DeleteRangeRequest *
 int del_run(struct ctl *ctl)
 {
     Etcdserverpb__DeleteRangeRequest request;
-    kv_del_request(&ctl->flags, &request);
+    kv_del_request(&ctl->flags, args_of(ctl), &request);
     ctl_connect(ctl);
     Etcdserverpb__DeleteRangeResponse *reply =
         ctl_call(ctl, "/etcdserverpb.KV/DeleteRange", &request.base, false,
@@ -311,9 +317,6 @@ int del_run(struct ctl *ctl)
 
 int compaction_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "compaction command needs 1 argument");
-    }
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     struct err_ctx why;
     if (text_int(ctl->args[0], 10, &request.revision, &why) != OK) {

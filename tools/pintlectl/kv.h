@@ -13,12 +13,15 @@
 #include "api/proto/rpc.pb-c.h"
 #include "tools/pintlectl/ctl.h"
 
-/* They end the program when the words are wrong. */
-void kv_get_request(const struct flag_set *f, Etcdserverpb__RangeRequest *out);
-void kv_put_request(const struct flag_set *f, Etcdserverpb__PutRequest *out);
-void kv_del_request(const struct flag_set *f, Etcdserverpb__DeleteRangeRequest *out);
+/* The key, and the value or the range's end. In a transaction they may have zero bytes, so the
+ * texts in a flag_set are not enough. An absent one is empty. */
+struct kv_args {
+    struct slice key, second;
+};
 
-/* The range of a key, with an end or not, as --prefix and --from-key have it. */
-struct key_range kv_range(const struct flag_set *f);
+/* They end the program when the words are wrong. The caller has checked the command's arity. */
+void kv_get_request(const struct flag_set *f, struct kv_args args, Etcdserverpb__RangeRequest *out);
+void kv_put_request(const struct flag_set *f, struct kv_args args, Etcdserverpb__PutRequest *out);
+void kv_del_request(const struct flag_set *f, struct kv_args args, Etcdserverpb__DeleteRangeRequest *out);
 
 #endif

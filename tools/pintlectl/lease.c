@@ -45,9 +45,6 @@ static void print_done(struct bytes *members)
 
 int lease_grant_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "lease grant command needs TTL argument");
-    }
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     struct err_ctx why;
     if (text_int(ctl->args[0], 10, &request.ttl, &why) != OK) {
@@ -80,9 +77,6 @@ int lease_grant_run(struct ctl *ctl)
 
 int lease_revoke_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "lease revoke command needs 1 argument");
-    }
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     request.id = ctl_lease_id(ctl->args[0]);
     ctl_connect(ctl);
@@ -140,9 +134,6 @@ static void timetolive_members(const Etcdserverpb__LeaseTimeToLiveResponse *r, s
 
 int lease_timetolive_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "lease timetolive command needs lease ID as argument");
-    }
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     request.keys = flag_yes(&ctl->flags, OPT_KEYS);
     ctl_connect(ctl);
@@ -230,9 +221,6 @@ static uint64_t first_renewal_ns(const struct ctl *ctl, bool once)
 
 int lease_keepalive_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "lease keep-alive command needs lease ID as argument");
-    }
     struct failure f;
     bool once = flag_yes(&ctl->flags, OPT_ONCE);
     int64_t id = ctl_lease_id(ctl->args[0]);

@@ -87,10 +87,6 @@ static int run_locked(struct ctl *ctl, struct session *s, const struct session_p
 
 int lock_run(struct ctl *ctl)
 {
-    if (ctl->n_args == 0) {
-        ctl_fail(EXIT_BAD_ARGS,
-                 "lock takes a lock name argument and an optional command to execute");
-    }
     ctl_connect(ctl);
     struct session s;
     session_start(&s, ctl, flag_number(&ctl->flags, OPT_TTL));

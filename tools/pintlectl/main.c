@@ -147,6 +147,7 @@ static int run(struct ctl *ctl, const char **words, size_t n)
         help_page(ctl->program, c, stdout);
         return 0;
     }
+    command_check_arity(c, ctl->flags.n_args);
     ctl->args = ctl->flags.args;
     ctl->n_args = ctl->flags.n_args;
     return c->run(ctl);

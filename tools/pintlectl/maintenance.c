@@ -57,9 +57,6 @@ static Etcdserverpb__AlarmResponse *call_alarm(struct ctl *ctl,
 
 static Etcdserverpb__AlarmResponse *connect_and_list(struct ctl *ctl, deadline_ns *deadline)
 {
-    if (ctl->n_args != 0) {
-        ctl_fail(EXIT_BAD_ARGS, "%s command accepts no arguments", ctl->command->path);
-    }
     ctl_connect(ctl);
     *deadline = ctl_deadline(ctl);
     return call_alarm(ctl, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET, NULL, *deadline);
@@ -168,9 +165,6 @@ static struct conn *find_leader(struct ctl *ctl, uint64_t *leader)
 
 int move_leader_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "move-leader command needs 1 argument");
-    }
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
     struct err_ctx why;
     if (!ctl_member_id(ctl, ctl->args[0], &request.targetid, &why)) {
@@ -228,9 +222,6 @@ static const char *target_version(const struct ctl *ctl)
 {
     if (ctl->n_args < 1) {
         ctl_fail(EXIT_BAD_ARGS, "TARGET_VERSION not provided");
-    }
-    if (ctl->n_args > 1) {
-        ctl_fail(EXIT_BAD_ARGS, "too many arguments");
     }
     if (*ctl->args[0] == '\0') {
         ctl_fail(EXIT_BAD_ARGS, "target version not provided");

@@ -228,9 +228,6 @@ static void follow(struct mirror *m, struct stream *s)
 
 int make_mirror_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "make-mirror takes one destination argument");
-    }
     struct mirror m = {.ctl = ctl, .prefix = slice_str(flag_text(&ctl->flags, OPT_PREFIX))};
     m.to = open_destination(ctl);
     ctl_connect(ctl);

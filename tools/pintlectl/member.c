@@ -182,9 +182,6 @@ int member_add_run(struct ctl *ctl)
 
 static uint64_t member_id(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "member ID is not provided");
-    }
     uint64_t id = 0;
     struct err_ctx why;
     if (!ctl_member_id(ctl, ctl->args[0], &id, &why)) {

@@ -165,9 +165,6 @@ static void collect_all(struct ctl *ctl, struct report *r)
 
 int report_run(struct ctl *ctl)
 {
-    if (ctl->n_args > 1) {
-        ctl_fail(EXIT_BAD_ARGS, "report takes at most one argument, the name of the archive");
-    }
     ctl_configure(ctl);
     struct report r = {.arena = ctl->arena,
                        .program = "pintle",

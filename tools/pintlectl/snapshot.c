@@ -190,9 +190,6 @@ static void finish(struct save *s, uint64_t start)
 
 int snapshot_save_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
-    }
     struct save s = {.ctl = ctl, .path = ctl->args[0], .version = text_field("")};
     ctl_configure(ctl);
     const char *const *endpoint =

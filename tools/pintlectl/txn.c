@@ -1,8 +1,10 @@
 /* txn.c - a transaction from standard input: three lists, each ended by an empty line. */
+#include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/text.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/kv.h"
@@ -17,23 +19,39 @@ struct list {
     size_t n;
 };
 
+struct input {
+    struct bytes bytes; /* owned; all that has been read */
+    size_t at;          /* where the next line begins */
+};
+
 /* The next line without the blanks around it; ends the program at the end of input. */
-static char *next_line(struct ctl *ctl)
+static const char *next_line(struct ctl *ctl, struct input *in)
 {
-    char *line = NULL;
-    size_t cap = 0;
-    ssize_t n = getline(&line, &cap, stdin);
-    if (n <= 0 || line[n - 1] != '\n') {
-        ctl_fail(EXIT_BAD_INPUT, "EOF");
+    for (size_t end = in->at; end < in->bytes.len || ctl_read_more(&in->bytes); end++) {
+        if (in->bytes.data[end] == '\0') {
+            ctl_fail(EXIT_BAD_INPUT, "a line has a zero byte; write \\x00 between double quotes");
+        }
+        if (in->bytes.data[end] == '\n') {
+            const char *line = cli_dup(ctl->arena, in->bytes.data + in->at, end - in->at);
+            in->at = end + 1;
+            return str_trim(ctl->arena, line);
+        }
     }
-    const char *start = line + strspn(line, " \t\r\n\v\f");
-    size_t len = (size_t)(line + n - start);
-    while (len > 0 && strchr(" \t\r\n\v\f", start[len - 1]) != NULL) {
-        len--;
+    ctl_fail(EXIT_BAD_INPUT, "EOF");
+}
+
+/* An empty line too many would make the transaction end before its last requests. This does not
+ * wait for the end of input, because a program may keep the pipe open until it has the answer. */
+static void refuse_rest(struct input *in)
+{
+    while (!isatty(STDIN_FILENO) && ctl_stdin_is_ready(0) && ctl_read_more(&in->bytes)) {
     }
-    char *copy = cli_dup(ctl->arena, start, len);
-    free(line);
-    return copy;
+    for (; in->at < in->bytes.len; in->at++) {
+        if (!isspace(in->bytes.data[in->at])) {
+            ctl_fail(EXIT_BAD_INPUT, "input follows the third empty line, which ends the txn");
+        }
+    }
+    bytes_deinit(&in->bytes);
 }
 
 static void add(struct ctl *ctl, struct list *l, void *item)
@@ -47,9 +65,9 @@ static void add(struct ctl *ctl, struct list *l, void *item)
     l->items[l->n++] = item;
 }
 
-static void read_compares(struct ctl *ctl, struct list *out)
+static void read_compares(struct ctl *ctl, struct input *in, struct list *out)
 {
-    for (char *line = next_line(ctl); *line != '\0'; line = next_line(ctl)) {
+    for (const char *line = next_line(ctl, in); *line != '\0'; line = next_line(ctl, in)) {
         Etcdserverpb__Compare *c = cli_alloc(ctl->arena, sizeof(*c));
         struct bytes why = {0};
         if (txn_compare(ctl->arena, line, c, &why) != OK) {
@@ -62,6 +80,7 @@ static void read_compares(struct ctl *ctl, struct list *out)
 struct words {
     struct arena *arena;
     const char *words[TXN_WORDS_MAX];
+    size_t lengths[TXN_WORDS_MAX]; /* a quoted word may have zero bytes */
     size_t n;
 };
 
@@ -71,7 +90,19 @@ static void add_word(void *arg, struct slice w)
     if (to->n == TXN_WORDS_MAX) {
         ctl_fail(EXIT_BAD_INPUT, "more than %u words", TXN_WORDS_MAX);
     }
+    to->lengths[to->n] = w.len;
     to->words[to->n++] = cli_dup(to->arena, w.data, w.len);
+}
+
+/* All bytes of the argument with this index. The arguments point at the words. */
+static struct slice argument(const struct words *w, const struct flag_set *f, size_t index)
+{
+    for (size_t i = 0; index < f->n_args && i < w->n; i++) {
+        if (w->words[i] == f->args[index]) {
+            return slice_of(w->words[i], w->lengths[i]);
+        }
+    }
+    return slice_str("");
 }
 
 /* The command that the first word which is no flag names, taken out of the words. */
@@ -85,6 +116,7 @@ static const struct command *take_command(struct words *w)
     for (size_t i = 0; at < w->n && i < ARRAY_LEN(names); i++) {
         if (w->words[at][0] != '\0' && strncmp(names[i], w->words[at], strlen(w->words[at])) == 0) {
             memmove(&w->words[at], &w->words[at + 1], (w->n - at - 1) * sizeof(w->words[0]));
+            memmove(&w->lengths[at], &w->lengths[at + 1], (w->n - at - 1) * sizeof(w->lengths[0]));
             w->n--;
             return command_child(NULL, names[i]);
         }
@@ -92,22 +124,22 @@ static const struct command *take_command(struct words *w)
     return NULL;
 }
 
-static void set_operation(const struct command *c, const struct flag_set *f,
+static void set_operation(const struct command *c, const struct flag_set *f, struct kv_args args,
                           Etcdserverpb__RequestOp *op)
 {
     etcdserverpb__request_op__init(op);
     if (c->run == get_run) {
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
         op->request_range = cli_alloc(f->arena, sizeof(*op->request_range));
-        kv_get_request(f, op->request_range);
+        kv_get_request(f, args, op->request_range);
     } else if (c->run == put_run) {
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         op->request_put = cli_alloc(f->arena, sizeof(*op->request_put));
-        kv_put_request(f, op->request_put);
+        kv_put_request(f, args, op->request_put);
     } else {
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
         op->request_delete_range = cli_alloc(f->arena, sizeof(*op->request_delete_range));
-        kv_del_request(f, op->request_delete_range);
+        kv_del_request(f, args, op->request_delete_range);
     }
 }
 
@@ -134,14 +166,15 @@ static Etcdserverpb__RequestOp *parse_operation(struct ctl *ctl, const char *lin
         (void)fputs("\n", stderr);
         ctl_fail(EXIT_BAD_INPUT, "invalid txn request: %s", line);
     }
+    command_check_arity(c, f->n_args);
     Etcdserverpb__RequestOp *op = cli_alloc(ctl->arena, sizeof(*op));
-    set_operation(c, f, op);
+    set_operation(c, f, (struct kv_args){argument(w, f, 0), argument(w, f, 1)}, op);
     return op;
 }
 
-static void read_operations(struct ctl *ctl, struct list *out)
+static void read_operations(struct ctl *ctl, struct input *in, struct list *out)
 {
-    for (char *line = next_line(ctl); *line != '\0'; line = next_line(ctl)) {
+    for (const char *line = next_line(ctl, in); *line != '\0'; line = next_line(ctl, in)) {
         add(ctl, out, parse_operation(ctl, line));
     }
 }
@@ -156,19 +189,18 @@ static void prompt(const struct ctl *ctl, const char *what)
 
 int txn_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 0) {
-        ctl_fail(EXIT_BAD_ARGS, "txn command does not accept argument");
-    }
     ctl_connect(ctl);
+    struct input in = {0};
     struct list compares = {0};
     struct list success = {0};
     struct list failure = {0};
     prompt(ctl, "compares:");
-    read_compares(ctl, &compares);
+    read_compares(ctl, &in, &compares);
     prompt(ctl, "success requests (get, put, del):");
-    read_operations(ctl, &success);
+    read_operations(ctl, &in, &success);
     prompt(ctl, "failure requests (get, put, del):");
-    read_operations(ctl, &failure);
+    read_operations(ctl, &in, &failure);
+    refuse_rest(&in);
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     bool writes = false;
     for (size_t i = 0; i < success.n + failure.n; i++) {

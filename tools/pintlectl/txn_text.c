@@ -13,6 +13,7 @@ struct parts {
     struct slice target;
     struct bytes key, op, value; /* owned */
     bool whole;
+    bool has_rest; /* behind the value */
 };
 
 static size_t blanks(struct slice s, size_t at)
@@ -53,7 +54,9 @@ static void split(const char *line, struct parts *p)
         at++;
     }
     bytes_add(&p->op, rest.data + start, at - start);
-    p->whole = p->op.len > 0 && take_quoted(rest, at, &p->value) != SIZE_MAX;
+    at = take_quoted(rest, at, &p->value);
+    p->whole = p->op.len > 0 && at != SIZE_MAX;
+    p->has_rest = blanks(rest, at) < rest.len;
 }
 
 static enum err malformed(struct bytes *why, const char *line, const struct parts *p)
@@ -135,6 +138,10 @@ static enum err compare_parts(struct arena *a, const char *line, const struct pa
     etcdserverpb__compare__init(out);
     if (!p->whole) {
         return malformed(why, line, p);
+    }
+    if (p->has_rest) {
+        bytes_printf(why, "malformed comparison: %s (text follows the value)", line);
+        return ERR_INVALID;
     }
     if (!set_target(a, p, out, &e)) {
         bytes_printf(why, "malformed comparison: %s (unknown target %.*s)", line,

@@ -44,10 +44,6 @@ static int with_change_history(struct ctl *ctl,
                                enum err (*body)(struct ctl *, struct change_history *,
                                                 struct err_ctx *))
 {
-    if (ctl->n_args != 1) {
-        ctl_fail(EXIT_BAD_ARGS, "%s takes one prefix; \"\" stands for all keys",
-                 ctl->command->path);
-    }
     ctl_connect(ctl);
     if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON) {
         print_unsupported(ctl->format);

@@ -18,9 +18,6 @@ static const char *const top_head[] = {"client",  "method",     "prefix",
 
 int usage_run(struct ctl *ctl)
 {
-    if (ctl->n_args > 1) {
-        ctl_fail(EXIT_BAD_ARGS, "usage takes at most one prefix");
-    }
     Pintlepb__UsageRequest query = usage_query(&ctl->flags, ctl->n_args == 1 ? ctl->args[0] : "");
     ctl_connect(ctl);
     if (ctl->format == FORMAT_FIELDS) {
@@ -124,9 +121,6 @@ static void *ask_top(struct conn *conn, const void *request, deadline_ns deadlin
 
 int top_run(struct ctl *ctl)
 {
-    if (ctl->n_args != 0) {
-        ctl_fail(EXIT_BAD_ARGS, "top takes no arguments");
-    }
     int64_t duration_ms = flag_number(&ctl->flags, OPT_DURATION) / NS_PER_MS;
     Pintlepb__TopRequest request = PINTLEPB__TOP_REQUEST__INIT;
     /* A duration that does not fit the request is sent as 1 ms. The member refuses that, and its

@@ -391,6 +391,9 @@ static const char *split_words(const struct watch *s, const struct flag_set *f, 
     if (n == 0 && !env) {
         return "bad number of arguments";
     }
+    if (n > 2) {
+        return "bad number of arguments (a key and a range_end at most; a command follows --)";
+    }
     if (n > 0 && env) {
         return "bad number of arguments (found conflicting environment key)";
     }
@@ -414,8 +417,12 @@ struct words {
 static void add_word(void *arg, struct slice w)
 {
     struct words *to = arg;
-    if (to->n < WORDS_MAX) {
-        to->words[to->n++] = cli_dup(to->arena, w.data, w.len);
+    if (to->n == WORDS_MAX) {
+        ctl_fail(EXIT_BAD_INPUT, "more than %u words", WORDS_MAX);
+    }
+    to->words[to->n] = cli_dup(to->arena, w.data, w.len);
+    if (strlen(to->words[to->n++]) < w.len) {
+        ctl_fail(EXIT_BAD_INPUT, "a word of a watch cannot have a zero byte");
     }
 }
 
@@ -514,6 +521,9 @@ static void connect_watch(struct watch *s)
 
 static _Noreturn void interactive(struct watch *s)
 {
+    if (s->ctl->n_args > 0) {
+        ctl_fail(EXIT_BAD_ARGS, "watch --interactive takes no arguments");
+    }
     connect_watch(s);
     for (;;) {
         bool input = wait_for(s, true);

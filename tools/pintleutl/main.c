@@ -112,8 +112,9 @@ static char *lacks(const struct utl *u, const struct utl_command *c)
 {
     const struct flag_key *const keys[] = {c->required, c->required_too};
     char *text = NULL;
-    if (c->one_word && u->flags.n_args != 1) {
-        return xasprintf("accepts 1 arg(s), received %zu", u->flags.n_args);
+    size_t n_wanted = c->arity == UTL_ONE_ARG;
+    if (c->arity != UTL_OWN_ARGS && u->flags.n_args != n_wanted) {
+        return xasprintf("accepts %zu arg(s), received %zu", n_wanted, u->flags.n_args);
     }
     for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
         if (keys[i] != NULL && !flag(&u->flags, keys[i])->changed) {

@@ -30,6 +30,9 @@ struct utl {
     struct logger *log; /* to standard error */
 };
 
+/* How many arguments a command takes. With OWN_ARGS it counts them itself. */
+enum utl_arity { UTL_NO_ARGS, UTL_ONE_ARG, UTL_OWN_ARGS };
+
 struct utl_command {
     const char *path; /* "snapshot status" */
     const char *use;  /* the usage line behind the path */
@@ -38,7 +41,7 @@ struct utl_command {
     int (*run)(struct utl *u); /* NULL: a group */
     const struct flag_key *required; /* a flag that has to be given, or NULL */
     const struct flag_key *required_too;
-    bool one_word; /* exactly one word, else usage */
+    enum utl_arity arity;
 };
 
 extern const struct utl_command utl_commands[]; /* ended by one without a path */

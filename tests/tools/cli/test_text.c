@@ -96,7 +96,6 @@ static void words(void **state)
     static const char *const rows[][2] = {{"put a b", "<put><a><b>"},
                                           {"  put 'a b' \"c\\x41 d\" ", "<put><a b><cA d>"},
                                           {"a\"b c\"", "<a\"b><c\">"},
-                                          {"put \"open x", "<put><open><x>"},
                                           {"''", "<>"},
                                           {"", ""}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -106,6 +105,8 @@ static void words(void **state)
     }
     struct bytes b = {0};
     assert_int_equal(text_words("put \"\\q\"", join, &b, NULL), ERR_INVALID);
+    assert_int_equal(text_words("put \"open x", join, &b, NULL), ERR_INVALID);
+    assert_int_equal(text_words("put 'open", join, &b, NULL), ERR_INVALID);
     bytes_deinit(&b);
 }
 

@@ -27,7 +27,9 @@ static void comparisons(void **state)
         int64_t number;
     } rows[] = {
         {"mod(\"k\") > \"7\"", NULL, 7},
-        {"ver( `k`)  != \"-1\" rest", NULL, -1},
+        {"ver( `k`)  != \"-1\" ", NULL, -1},
+        {"ver(\"k\") = \"1\" or 2",
+         "malformed comparison: ver(\"k\") = \"1\" or 2 (text follows the value)", 0},
         {"lease(\"k\") = \"1f\"", NULL, 31},
         {"lease(\"k\") = \"7587869753155634437\"",
          "invalid txn compare request: lease(\"k\") = \"7587869753155634437\" (a lease ID must be "
