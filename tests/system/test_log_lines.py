@@ -125,8 +125,8 @@ class Lines(Case):
     def test_the_client_says_why_it_reached_nobody(self):
         done = run("pintlectl", f"--endpoints=127.0.0.1:{free_port()}", "--command-timeout=1s",
                    "get", "k")
-        self.assertIn("connection refused", done.stderr.lower())
-        self.assertTrue(done.stderr.endswith("Error: context deadline exceeded\n"), done.stderr)
+        self.assertRegex(done.stderr.splitlines()[-1],
+                         "(?i)^Error: context deadline exceeded: .*connection refused")
 
 
 if __name__ == "__main__":

@@ -43,6 +43,7 @@ class Step:
 
 # What differs from run to run and from server to server.
 VARYING = [
+    (re.compile(rb"(context deadline exceeded): .*?(\)?)$", re.M), rb"\1\2"),  # etcdctl names no cause
     (re.compile(rb'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n'), rb"\1"),  # etcdctl before 3.7.2 repeats it
     (re.compile(rb"(etcdctl version: \d+\.\d+)\.\d+"), rb"\1"),
     (re.compile(rb"\d+(\.\d+)?(ns|\xc2\xb5s|ms|s)\b"), b"TIME"),

@@ -11,12 +11,12 @@ import unittest
 
 from certs import Authority
 from harness import BINARY_DIR, free_port, wait_for
-from fixtures import PATIENCE_S, Cluster, Member, b64
+from fixtures import PATIENCE_S, Cluster, Member, b64, make_certificate
 from fixtures.reports import Report
 
 CTL = f"{BINARY_DIR}/bin/pintlectl"
 PATIENT = ("--command-timeout=60s", "--dial-timeout=60s")
-TIMED_OUT = "Error: context deadline exceeded\n"
+TIMED_OUT = "Error: context deadline exceeded: "
 
 
 def ctl(endpoints, *words, **options):
@@ -60,11 +60,31 @@ class Failures(Case):
             ([dead, survivor], "get k --user=root:secret --dial-timeout=1s", 2),
         ):
             done = ctl(endpoints, *words.split())
-            self.assert_says(done, status, f"{survivor.url}: etcdserver: no leader")
-            self.assertEqual((done.stdout, done.stderr.endswith(TIMED_OUT)), ("", True))
+            self.assert_says(done, status, "next-step")
+            self.assertEqual((done.stdout, done.stderr.splitlines()[-1]),
+                             ("", f"{TIMED_OUT}{survivor.url}: etcdserver: no leader"))
         self.assert_says(ctl([dead, survivor], "get", "k", "--consistency=s",
                              f"--auth-jwt-token={token}"), 0)
         self.assert_says(ctl([survivor, survivor], "watch", "k"), 5, "no leader")
+
+    def test_the_last_line_names_a_refused_certificate(self):
+        root = self.enterContext(Cluster()).root
+        ours, other = (make_certificate(root / name, f"/CN={name}") for name in ("ours", "other"))
+        stem = make_certificate(root / "m", "/CN=m", ours, ["subjectAltName=IP:127.0.0.1"])
+        member = Member(root / "data", flags=[f"--cert-file={stem}.crt", f"--key-file={stem}.key"])
+        member.url = member.url.replace("http:", "https:")
+        self.addCleanup(member.kill)
+        member.launch().wait_ready()
+        for words in ("get k", "get k --stream", "get k --user=a:b", "lease grant 1",
+                      "lease keep-alive --once 1", "snapshot save saved"):
+            # On a busy machine, the time can end before the certificate has been looked at.
+            for seconds in 0.5, 2, 8, 32:
+                last = ctl([member], *words.split(), f"--cacert={other}.crt",
+                           f"--command-timeout={seconds}s", f"--dial-timeout={seconds}s",
+                           cwd=root).stderr.strip().splitlines()[-1]
+                if "certificate" in last:
+                    break
+            self.assertRegex(last, "^Error: .*context deadline exceeded: .*certificate", words)
 
     def test_keep_alive_ends_when_no_member_answers(self):
         hung, = self.found("a")

@@ -1,13 +1,11 @@
 /* advice.c - see advice.h. */
 #include "tools/pintlectl/advice.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/mem.h"
 
 static const char *const error_steps[][2] = {
     {"database space exceeded", "run `compaction REVISION` and `defrag --cluster`, or raise the "
@@ -59,16 +57,12 @@ void advice_for_unreachable(const char *reasons)
            "scheme (http or https), and --cacert, --cert and --key");
 }
 
-void advice_for_timeout(const char *endpoint, const char *cause)
+void advice_for_timeout(const char *cause, bool is_fault)
 {
-    char *error =
-        xasprintf("%s: %s", endpoint, cause != NULL ? cause : "the member names no fault");
-    advise("the request timed out", error,
-           cause != NULL
-               ? "check that a majority of the members run and reach each other; `status` "
-                 "names the faults"
-               : "raise --command-timeout, or --dial-timeout for the login");
-    free(error);
+    advise("the request timed out", cause,
+           is_fault ? "check that a majority of the members run and reach each other; `status` "
+                      "names the faults"
+                    : "raise --command-timeout, or --dial-timeout for the login");
 }
 
 void advice_for_overdue_lease(void)

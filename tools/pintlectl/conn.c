@@ -45,12 +45,13 @@ void sleep_ms(unsigned ms)
 
 void failure_text(const struct failure *f, char out[FAILURE_TEXT_MAX])
 {
+    const char *colon = f->cause[0] != '\0' ? ": " : "";
     if (f->context || failure_text_known(f->text)) {
-        (void)snprintf(out, FAILURE_TEXT_MAX, "%s", f->text);
+        (void)snprintf(out, FAILURE_TEXT_MAX, "%s%s%s", f->text, colon, f->cause);
         return;
     }
-    (void)snprintf(out, FAILURE_TEXT_MAX, "rpc error: code = %s desc = %s",
-                   failure_code_name(f->code), f->text);
+    (void)snprintf(out, FAILURE_TEXT_MAX, "rpc error: code = %s desc = %s%s%s",
+                   failure_code_name(f->code), f->text, colon, f->cause);
 }
 
 bool failure_is(const struct failure *f, const char *text)
@@ -76,9 +77,7 @@ void failure_from(struct failure *f, const struct client_status *status)
         failure_deadline(f);
         return;
     }
-    f->code = status->code;
-    f->kind = failure_kind_of(status);
-    f->context = false;
+    *f = (struct failure){.code = status->code, .kind = failure_kind_of(status)};
     (void)snprintf(f->text, sizeof(f->text), "%s", status->text);
 }
 
@@ -253,7 +252,7 @@ static const char *cause_of(const Etcdserverpb__StatusResponse *r, const struct 
 
 /* Status needs a login, which fails without a leader. So the call has the header "hasleader": a
  * member without a leader refuses it for that reason, before it checks the user. */
-void conn_explain_timeout(struct conn *c)
+void conn_explain_timeout(struct conn *c, struct failure *timeout)
 {
     bool was_connected = c->client != NULL || c->generation > 0; /* else the dialer has told why */
     if (!c->o.explains_timeouts || !was_connected) {
@@ -270,7 +269,16 @@ void conn_explain_timeout(struct conn *c)
         client_metadata(client, "hasleader", "true") == OK &&
         call_once(c, "/etcdserverpb.Maintenance/Status", slice_str(""), deadline, &answer, &f) &&
         unpack(c, &etcdserverpb__status_response__descriptor, &answer, &r, &f);
-    advice_for_timeout(dialer_target(c->dialer, c->at), cause_of(has_status ? r : NULL, &f));
+    const char *cause = cause_of(has_status ? r : NULL, &f);
+    char *text = xasprintf("%s: %s", dialer_target(c->dialer, c->at),
+                           str_or(cause, "the member names no fault"));
+    if (cause != NULL || timeout->code == CLIENT_CODE_DEADLINE) { /* else no flag would help */
+        advice_for_timeout(text, cause != NULL);
+    }
+    if (timeout->cause[0] == '\0') {
+        (void)snprintf(timeout->cause, sizeof(timeout->cause), "%s", text);
+    }
+    free(text);
     ASSERT(c->client == NULL || client_metadata(c->client, "hasleader", NULL) == OK);
     etcdserverpb__status_response__free_unpacked(r, NULL);
     bytes_deinit(&answer);
@@ -320,8 +328,9 @@ static bool call(struct conn *c, enum call_kind kind, const char *path,
             goes_on = false;
         }
     }
-    if (!goes_on && f->context && f->code == CLIENT_CODE_DEADLINE) {
-        conn_explain_timeout(c);
+    if (!goes_on &&
+        (f->code == CLIENT_CODE_DEADLINE || str_starts(f->text, "etcdserver: request timed out"))) {
+        conn_explain_timeout(c, f);
     }
     bool done = goes_on && unpack(c, answer, &received, reply, f);
     bytes_deinit(&packed);

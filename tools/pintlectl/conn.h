@@ -19,7 +19,8 @@
 #include "tools/pintlectl/retry.h"
 
 #define CONN_ENDPOINTS_MAX 1024u
-#define FAILURE_TEXT_MAX (CLIENT_STATUS_TEXT_MAX + 128u)
+#define FAILURE_CAUSE_MAX 1024u
+#define FAILURE_TEXT_MAX (CLIENT_STATUS_TEXT_MAX + FAILURE_CAUSE_MAX + 128u)
 
 /* Why a call did not succeed. */
 struct failure {
@@ -28,9 +29,11 @@ struct failure {
     bool context; /* our own deadline passed, or we were told to stop */
     bool handshake; /* a request for /metrics has connected, but its TLS handshake has failed */
     char text[CLIENT_STATUS_TEXT_MAX];
+    char cause[FAILURE_CAUSE_MAX]; /* of a timeout; may be empty */
 };
 
-/* As etcd's client words it: known answers bare, others with their gRPC code. */
+/* As etcd's client words it: known answers bare, others with their gRPC code. The cause of a
+ * timeout follows. */
 void failure_text(const struct failure *f, char out[FAILURE_TEXT_MAX]);
 bool failure_is(const struct failure *f, const char *text);
 /* The deadline has passed. */
@@ -84,8 +87,9 @@ void conn_try_another(struct conn *c);
 enum retry_step conn_retry(struct conn *c, struct retry *r, const struct failure *f,
                            deadline_ns deadline);
 /* If the options ask for it, take up to a second to learn from the member why a call has timed
- * out, and log that. It happens at most once. Calls and logins do this by themselves. */
-void conn_explain_timeout(struct conn *c);
+ * out. That is logged, and becomes the cause in `timeout` unless it has one. It happens at most
+ * once. Calls and logins do this by themselves. */
+void conn_explain_timeout(struct conn *c, struct failure *timeout);
 /* For a caller that has to react to a timeout at once. */
 void conn_skip_explanations(struct conn *c);
 /* Changes whenever a connection is given up: streams opened at another number are gone. */

@@ -177,17 +177,20 @@ static void start_attempt(struct attempt *a, uint32_t connect_ms, uint32_t probe
     (void)pthread_detach(thread);
 }
 
-static void explain(struct dialer *d)
+/* Makes `f` a timeout whose cause is why each endpoint has failed, and logs that once. */
+static void explain(struct dialer *d, struct failure *f)
 {
     struct bytes text = {0};
-    for (size_t i = 0; i < d->n && !d->is_explained; i++) {
+    for (size_t i = 0; i < d->n; i++) {
         const struct attempt *a = &d->attempts[i];
         bool is_silent = a->error.text[0] == '\0';
         bytes_printf(&text, "%s%s%s", i > 0 ? "; " : "", is_silent ? "no answer from " : "",
                      is_silent ? a->target : a->error.text);
     }
-    if (text.len > 0) {
-        bytes_add(&text, "", 1);
+    bytes_add(&text, "", 1);
+    failure_deadline(f);
+    (void)snprintf(f->cause, sizeof(f->cause), "%s", (const char *)text.data);
+    if (!d->is_explained) {
         advice_for_unreachable((const char *)text.data);
     }
     d->is_explained = true;
@@ -242,8 +245,8 @@ static size_t choose(struct dialer *d, deadline_ns deadline, int interrupt_fd, s
             (void)snprintf(f->text, sizeof(f->text), "%s", d->attempts[preferred].error.text);
             return d->n;
         }
-        if (n_unreachable == d->n && waited_ms >= EAGER_MS) {
-            explain(d);
+        if (n_unreachable == d->n && waited_ms >= EAGER_MS && !d->is_explained) {
+            explain(d, f);
         }
         /* React to a pending signal only if connecting seems stuck. After a signal, `lock` still
          * needs a connection in order to release its key. */
@@ -253,10 +256,10 @@ static size_t choose(struct dialer *d, deadline_ns deadline, int interrupt_fd, s
             return d->n;
         }
     }
-    if (patience_ms > 0 && !d->connects_once) {
-        explain(d);
-    }
     failure_deadline(f);
+    if (patience_ms > 0 && !d->connects_once) {
+        explain(d, f);
+    }
     return d->n;
 }
 

@@ -21,9 +21,9 @@ void dialer_destroy(struct dialer **d);
 /* The address of endpoint `i`, without a URL's user and password. */
 const char *dialer_target(const struct dialer *d, size_t i);
 /* Connect to one of the endpoints. *at is the index of the preferred endpoint, and receives that of
- * the chosen one. The caller owns *out. It fails at the deadline. It also fails when `interrupt_fd`
- * (-1: none) is readable, but only if all endpoints are unreachable or a second has passed. If no
- * endpoint has ever been reached, it logs the reasons once. */
+ * the chosen one. The caller owns *out. It fails at the deadline, with each endpoint's reason as
+ * the cause. It also fails when `interrupt_fd` (-1: none) is readable, but only if all endpoints are
+ * unreachable or a second has passed. If no endpoint has ever been reached, it logs the reasons once. */
 MUST_CHECK bool dialer_connect(struct dialer *d, deadline_ns deadline, int interrupt_fd, size_t *at,
                                struct client **out, struct failure *f);
 

@@ -221,7 +221,7 @@ static uint64_t first_renewal_ns(const struct ctl *ctl, bool once)
 
 int lease_keepalive_run(struct ctl *ctl)
 {
-    struct failure f;
+    struct failure f = {0};
     bool once = flag_yes(&ctl->flags, OPT_ONCE);
     int64_t id = ctl_lease_id(ctl->args[0]);
     ctl_connect(ctl);
@@ -233,7 +233,11 @@ int lease_keepalive_run(struct ctl *ctl)
         (void)conn_poll(ctl->conn, -1, keepalive_sleep_ms(&k));
         enum keepalive_news news = keepalive_step(&k, &r, &f);
         if (news == KEEPALIVE_OVERDUE && once) {
-            ctl_fail(EXIT_BAD_CONNECTION, "context deadline exceeded");
+            if (!f.context) { /* else the attempt to connect has timed out, and `f` says why */
+                failure_deadline(&f);
+            }
+            conn_explain_timeout(ctl->conn, &f);
+            ctl_fail_with(EXIT_BAD_CONNECTION, &f);
         }
         if (news == KEEPALIVE_OVERDUE) {
             advice_for_overdue_lease();

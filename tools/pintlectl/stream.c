@@ -157,7 +157,7 @@ bool stream_next(struct stream *s, deadline_ns deadline, struct bytes *message, 
         }
     }
     stream_close(s);
-    conn_explain_timeout(s->conn);
     failure_deadline(f);
+    conn_explain_timeout(s->conn, f);
     return false;
 }
