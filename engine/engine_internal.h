@@ -33,7 +33,7 @@
 #define ENGINE_PINS_MAX 1024u /* stepped reads open at a time; more: ERR_TOO_MANY_REQUESTS */
 /* Of the bytes that a reply holds in memory; more: ERR_LIMIT, and an entry is applied all the same. A large_reply holds few. */
 #define ENGINE_REPLY_BYTES_MAX (255u << 20)
-#define ENGINE_SORT_BYTES_MAX ((size_t)2 << 30) /* that all sorted ranges hold together; more: ERR_LIMIT */
+#define ENGINE_SORT_BYTES_MAX ((size_t)2 << 30) /* that all sorted ranges hold together; see range_sort_hold */
 #define ENGINE_SORT_BYTES_MIN ((size_t)16 << 20) /* the same under the smallest memory limit */
 #define ENGINE_HASHES_MAX 10u /* compaction hashes remembered, as etcd */
 /* Compactions that wait for their pass; more: see passes_add. */

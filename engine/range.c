@@ -358,6 +358,7 @@ static struct range_read *create(struct engine *e, const Etcdserverpb__RangeRequ
     rr->at = at;
     rr->field = way->field;
     rr->no_wait = way->no_wait;
+    rr->earlier_sort_bytes = way->earlier_sort_bytes;
     rr->generation = engine_generation(e);
     rr->chunk = rr->room;
     rr->chunk_cap = room;
@@ -565,20 +566,17 @@ static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_
     for (;;) {
         SCRATCH struct step s;
         s.budget = ENGINE_STEP_KEYS;
-        if (rr->r->keys_only && keys_step(rr, t, ec) != OK) {
-            return ERR_LIMIT;
-        }
-        while (!rr->r->keys_only && next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
-            if (range_sort_add(rr, s.v, s.n, ec) != OK) {
-                return ERR_LIMIT;
-            }
+        enum err err = rr->r->keys_only ? keys_step(rr, t, ec) : OK;
+        while (err == OK && !rr->r->keys_only &&
+               next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
+            err = range_sort_add(rr, s.v, s.n, ec);
             t->ended = t->ended || t->survivors == wanted;
         }
-        if (t->ended) {
-            return OK;
+        if (err != OK || t->ended) {
+            return err;
         }
         RARE("a sorted range is collected in several steps");
-        enum err err = breathe(rr, ec);
+        err = breathe(rr, ec);
         if (err != OK) {
             return err;
         }

@@ -57,6 +57,7 @@ struct range_read {
     struct effort *effort;    /* during a call; may be NULL */
     Etcdserverpb__RangeRequest *own_request; /* owned; set by range_keep */
     size_t sort_bytes;                       /* its share of the engine's */
+    size_t earlier_sort_bytes;               /* as in range_way */
     bool walking; /* cursor is open */
     bool no_wait; /* see cold.h */
     struct cold passed; /* by the cursor, and not read because they were cold */
@@ -86,6 +87,7 @@ struct range_way {
     uint8_t field;
     struct effort *effort; /* for opening it; may be NULL */
     uint64_t now_ms;
+    size_t earlier_sort_bytes; /* that other open ranges of the same request hold */
 };
 
 /* Open a range with the engine's lock held for reading; returns with it released. `at` is not
@@ -131,7 +133,7 @@ bool range_keys_next(struct range_read *rr, struct key_step *s);
 /* Make one step's keys the chunk. ERR_NOT_FOUND: there are fewer than were counted. */
 MUST_CHECK enum err range_keys_encode(struct range_read *rr);
 
-/* Add at most RANGE_WALK_BATCH keys to `refs`. ERR_LIMIT. */
+/* Add at most RANGE_WALK_BATCH keys to `refs`. Errors: as range_sort_hold. */
 MUST_CHECK enum err range_sort_add(struct range_read *rr, const struct key_version *versions,
                                    size_t n, struct err_ctx *ec);
 /* The same for one key of a range with keys_only. It keeps a copy of the key if memory allows. */
@@ -139,7 +141,8 @@ MUST_CHECK enum err range_sort_add_key(struct range_read *rr, const struct key_s
                                        struct err_ctx *ec);
 /* Without the lock: enlarge `refs` for the next step's keys, so that no copy of a long list is made in one go. */
 void range_sort_reserve(struct range_read *rr);
-/* Count memory that a sorted range is about to hold. ERR_LIMIT. */
+/* Count memory that a sorted range is about to hold. Errors: ERR_LIMIT, its request alone exceeds
+ * the budget; ERR_NO_MEM, other requests hold the rest, so a retry may succeed. */
 MUST_CHECK enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec);
 /* Order `refs`, cut them to the limit, and count what is left. ERR_BUSY: the effort has given up. */
 MUST_CHECK enum err range_sort(struct range_read *rr, struct range_info *info);

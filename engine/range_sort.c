@@ -42,7 +42,9 @@ enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec
     if (atomic_fetch_add(&rr->e->sort_bytes, bytes) + bytes <= rr->e->sort_bytes_max + copies) {
         return OK;
     }
-    return err_set(ec, ERR_LIMIT, "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
+    bool fits_alone = rr->earlier_sort_bytes + rr->sort_bytes <= rr->e->sort_bytes_max + copies;
+    return err_set(ec, fits_alone ? ERR_NO_MEM : ERR_LIMIT,
+                   "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
 }
 
 void range_sort_reserve(struct range_read *rr)
@@ -66,8 +68,10 @@ enum err range_sort_add(struct range_read *rr, const struct key_version *version
     if (n > RANGE_REFS_MAX - rr->n_refs) {
         return err_set(ec, ERR_LIMIT, "more than %u keys to sort", RANGE_REFS_MAX);
     }
-    if (rr->n_refs >= ENGINE_STEP_KEYS && range_sort_hold(rr, n * sizeof(*rr->refs), ec) != OK) {
-        return ERR_LIMIT;
+    enum err err =
+        rr->n_refs >= ENGINE_STEP_KEYS ? range_sort_hold(rr, n * sizeof(*rr->refs), ec) : OK;
+    if (err != OK) {
+        return err;
     }
     if (n > rr->cap_refs - rr->n_refs) {
         rr->cap_refs = rr->cap_refs == 0 ? RANGE_WALK_BATCH : 2 * rr->cap_refs;
@@ -87,8 +91,9 @@ enum err range_sort_add(struct range_read *rr, const struct key_version *version
 
 enum err range_sort_add_key(struct range_read *rr, const struct key_step *s, struct err_ctx *ec)
 {
-    if (range_sort_add(rr, &s->version, 1, ec) != OK) {
-        return ERR_LIMIT;
+    enum err err = range_sort_add(rr, &s->version, 1, ec);
+    if (err != OK) {
+        return err;
     }
     struct range_ref *ref = &rr->refs[rr->n_refs - 1];
     ref->reply_bytes = (uint32_t)kv_encoded_size(&s->kv);

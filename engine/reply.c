@@ -59,9 +59,12 @@ static void leave_open(struct reply *reply, struct range_read *range, uint64_t k
     add_gap(reply->large, (struct gap){.at = reply->bytes->len, .range = range, .left = kvs_bytes});
     reply->gap_bytes += kvs_bytes;
     reply->held_bytes += held_bytes;
-    if (reply->held_bytes > REPLY_EAGER_BYTES && range_sort_hold(range, held_bytes, NULL) != OK) {
-        /* Without this limit, nested transactions could leave 200,000 ranges open. */
-        reply_fail(reply, ERR_LIMIT);
+    /* Without this limit, nested transactions could leave 200,000 ranges open. */
+    enum err err =
+        reply->held_bytes > REPLY_EAGER_BYTES ? range_sort_hold(range, held_bytes, NULL) : OK;
+    reply->sort_bytes += range->sort_bytes;
+    if (err != OK) {
+        reply_fail(reply, err);
     }
 }
 

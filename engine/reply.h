@@ -28,6 +28,7 @@ struct reply {
     /* The memory that the open ranges hold. Beyond REPLY_EAGER_BYTES, it is charged to the budget
      * of sorted ranges. */
     size_t held_bytes;
+    size_t sort_bytes; /* all that the open ranges have taken of that budget */
 };
 
 /* A position in a reply that is being built, so that a header can be inserted there once the length

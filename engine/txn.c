@@ -260,6 +260,7 @@ static void open_kvs(struct run *run, const Etcdserverpb__RangeRequest *r, uint8
         .field = field,
         .effort = v->effort,
         .now_ms = v->now_ms,
+        .earlier_sort_bytes = run->reply->sort_bytes,
     };
     lock_read(v->e);
     enum err err = view_valid(v);

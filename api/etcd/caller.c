@@ -187,7 +187,7 @@ struct late_message *late_message_of(struct grpc_call *c, struct slice bytes)
 {
     struct late_message *m = arena_alloc(grpc_call_arena(c), sizeof(*m) + bytes.len);
     if (m == NULL) {
-        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        status_finish(c, ERR_REQUEST_TOO_LARGE);
         return NULL;
     }
     m->len = bytes.len;

@@ -60,7 +60,7 @@ struct request *request_create(struct grpc_call *c, enum member_op_kind kind, vo
 {
     struct request *r = arena_calloc(grpc_call_arena(c), 1, sizeof(*r));
     if (r == NULL) {
-        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        status_finish(c, ERR_REQUEST_TOO_LARGE);
         return NULL;
     }
     r->call = grpc_call_ref(c);

@@ -1,7 +1,13 @@
 /* status.c - see status.h. */
 #include "api/etcd/status.h"
 
+#include <stdio.h>
+
+#include "api/etcd/auth_method.h"
 #include "base/assert.h"
+#include "base/text.h"
+#include "engine/engine.h"
+#include "engine/membership.h"
 
 static const struct status table[ERR_N] = {
     [OK] = {GRPC_OK, ""},
@@ -16,7 +22,7 @@ static const struct status table[ERR_N] = {
     [ERR_EXISTS] = {GRPC_ALREADY_EXISTS, "exists already"},
     [ERR_PERM] = {GRPC_PERMISSION_DENIED, "etcdserver: permission denied"},
     [ERR_INVALID] = {GRPC_INVALID_ARGUMENT, "invalid request"},
-    [ERR_LIMIT] = {GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"},
+    [ERR_LIMIT] = {GRPC_FAILED_PRECONDITION, "etcdserver: the request exceeds a limit"}, /* no retry passes it */
     [ERR_BUSY] = {GRPC_UNKNOWN, "raft proposal dropped"},
     [ERR_CLOSED] = {GRPC_UNAVAILABLE, "etcdserver: server stopped"},
     [ERR_END] = {GRPC_INTERNAL, "end of data"},
@@ -90,9 +96,38 @@ struct status status_of(enum err e)
     return table[e];
 }
 
+/* ERR_LIMIT does not say which limit was reached, but each method has only one kind of them. */
+static void refuse_beyond_limit(struct grpc_call *c)
+{
+    static const struct {
+        const char *path, *counted;
+        unsigned max;
+    } limits[] = {
+        {auth_path_auth_user_add, "users", AUTH_USERS_MAX},
+        {auth_path_auth_role_add, "roles", AUTH_ROLES_MAX},
+        {auth_path_auth_user_grant_role, "roles of a user", AUTH_ROLES_OF_USER_MAX},
+        {auth_path_auth_role_grant_permission, "permissions of a role", AUTH_PERMISSIONS_MAX},
+        {auth_path_cluster_member_add, "members", MEMBERS_MAX},
+        {auth_path_maintenance_alarm, "alarms", ENGINE_ALARMS_MAX},
+    };
+    const struct status s = table[ERR_LIMIT];
+    char text[128];
+    (void)snprintf(text, sizeof(text), "%s: it covers too much data at once; send it in parts", s.text);
+    for (size_t i = 0; i < ARRAY_LEN(limits); i++) {
+        if (str_eq(grpc_call_method(c)->path, limits[i].path)) {
+            (void)snprintf(text, sizeof(text), "%s: there can be at most %u %s", s.text, limits[i].max, limits[i].counted);
+        }
+    }
+    grpc_finish(c, s.code, text);
+}
+
 void status_finish(struct grpc_call *c, enum err e)
 {
     ASSERT(e != OK);
+    if (e == ERR_LIMIT) {
+        refuse_beyond_limit(c);
+        return;
+    }
     struct status s = status_of(e);
     grpc_finish(c, s.code, s.text);
 }

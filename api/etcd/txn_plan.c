@@ -101,7 +101,7 @@ void txn_plan_on_worker(struct grpc_call *c, struct slice bytes,
 {
     struct slice request = {arena_dup(grpc_call_arena(c), bytes.data, bytes.len), bytes.len};
     if (request.data == NULL) {
-        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        status_finish(c, ERR_REQUEST_TOO_LARGE);
         return;
     }
     struct planning *p = xalloc(sizeof(*p));

@@ -79,6 +79,8 @@ static void ask(struct forward *f, struct slice request)
         char text[128];
         (void)snprintf(text, sizeof(text), "trying to send message larger than max (%zu vs. %" PRIu64 ")", request.len, p->cfg.send_bytes_max);
         grpc_finish(f->call, GRPC_RESOURCE_EXHAUSTED, text);
+    } else if (request.len > PROXY_WHOLE_BYTES && request.len > upstream_request_bytes_max(p->up)) {
+        grpc_finish(f->call, GRPC_FAILED_PRECONDITION, "etcdserver: the request exceeds a limit: it is too large for the proxy's memory");
     } else if (request.len > PROXY_WHOLE_BYTES && !upstream_has_room(p->up, request.len)) {
         grpc_finish(f->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
     } else {

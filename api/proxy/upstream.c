@@ -693,7 +693,12 @@ bool upstream_is_full(const struct upstream *up)
     return up->held > up->held_max;
 }
 
+size_t upstream_request_bytes_max(const struct upstream *up)
+{
+    return up->held_max / 4 * 3 / REQUEST_COPIES;
+}
+
 bool upstream_has_room(const struct upstream *up, size_t request_bytes)
 {
-    return up->held + REQUEST_COPIES * request_bytes <= up->held_max / 4 * 3;
+    return up->held / REQUEST_COPIES + request_bytes <= upstream_request_bytes_max(up);
 }

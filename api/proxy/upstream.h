@@ -110,5 +110,6 @@ void upstream_release(struct upstream *up, size_t bytes);
 bool upstream_is_full(const struct upstream *up);
 /* For a large request. Those leave a quarter of the budget to small ones. */
 bool upstream_has_room(const struct upstream *up, size_t request_bytes);
+size_t upstream_request_bytes_max(const struct upstream *up); /* a larger one never has room */
 
 #endif

@@ -163,10 +163,12 @@ static void sorted_ranges_share_a_budget(void **state)
     struct range_read *first = NULL, *second = NULL;
     struct range_info info;
     assert_int_equal(engine_range_open(f.e, &q, 0, &first, &info, NULL), OK);
-    assert_int_equal(engine_range_open(f.e, &q, 0, &second, &info, NULL), ERR_LIMIT);
+    assert_int_equal(engine_range_open(f.e, &q, 0, &second, &info, NULL), ERR_NO_MEM);
     engine_range_close(&first);
     assert_int_equal(engine_range_open(f.e, &q, 0, &second, &info, NULL), OK);
     engine_range_close(&second);
+    f.e->sort_bytes_max = 50000; /* now no retry can succeed */
+    assert_int_equal(engine_range_open(f.e, &q, 0, &first, &info, NULL), ERR_LIMIT);
     assert_int_equal(f.e->sort_bytes, 0);
     fixture_deinit(&f);
 }
@@ -241,6 +243,7 @@ static void the_open_ranges_of_a_reply_count_as_sorted_ones(void **state)
         (void)fixture_apply(&f, 0, bytes_slice(&entry), false); /* only logs it */
         assert_int_equal(result.revision, 102);
         assert_int_equal(result.lost_reply, !fits);
+        assert_int_equal(result.err, fits ? OK : ERR_LIMIT);
         assert_int_equal(f.e->sort_bytes > 0, fits);
         large_reply_close(&result.large);
         assert_int_equal(f.e->sort_bytes, 0);
