@@ -6,6 +6,7 @@
  */
 #include "api/client/client_internal.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <poll.h>
@@ -13,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/tls/alpn.h"
 #include "api/tls/expect.h"
 #include "api/tls/file.h"
 #include "api/tls/flaw.h"
@@ -144,7 +146,8 @@ static enum err shake_hands(struct client *c, uint64_t deadline_ms, struct err_c
 
 enum err client_wire_secure(struct client *c, const struct client_tls *t, const char *host, uint64_t deadline_ms, struct err_ctx *ec)
 {
-    static const unsigned char h2[] = {2, 'h', '2'};
+    static const unsigned char offered[] = "\2h2\6" TLS_OWN_PROTOCOL; /* each name follows its length */
+    static_assert(sizeof(TLS_OWN_PROTOCOL) - 1 == 6, "the length in `offered`");
     const struct tls_context_config rules = {.cert_file = t->cert_file,
                                              .key_file = t->key_file,
                                              .trust = !t->insecure_skip_verify,
@@ -173,7 +176,7 @@ enum err client_wire_secure(struct client *c, const struct client_tls *t, const 
     attach(c, ctx);
     SSL_set_verify(c->ssl, t->insecure_skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     SSL_CTX_free(ctx); /* the connection has its own hold of it */
-    ASSERT(SSL_set_alpn_protos(c->ssl, h2, sizeof(h2)) == 0);
+    ASSERT(SSL_set_alpn_protos(c->ssl, offered, sizeof(offered) - 1) == 0);
     const char *name = t->server_name != NULL ? t->server_name : host;
     tls_expect_host(c->ssl, name);
     e = name[0] != '\0' ? shake_hands(c, deadline_ms, ec) : err_set(ec, ERR_INVALID, "no server name in \"\"");

@@ -3,8 +3,8 @@
  * A member that restarts without a quorum may hold the last copy of the data, so it answers Status
  * and gives a snapshot. etcd does not answer on its port in that state, so its clients wait. To
  * match that, other unary calls wait here, unless their clients can retry them elsewhere. Streams
- * are refused. Clients that are built on gRPC's C core or on Java do not get this far, because
- * api/http does not answer their handshake. */
+ * are refused. Many gRPC clients do not get this far, because api/http does not answer their
+ * handshake (http_config.is_ready). */
 #include "api/etcd/auth_method.h"
 #include "api/etcd/caller.h"
 #include "base/budget.h"

@@ -719,6 +719,11 @@ bool hub_speaks_h2(const struct hub *h)
     return h->cfg->h2 != NULL || h->cfg->prefer_h2;
 }
 
+bool hub_is_ready(const struct hub *h)
+{
+    return h->cfg->is_ready == NULL || h->cfg->is_ready(h->cfg->ready_arg);
+}
+
 uint32_t hub_head_bytes_max(const struct hub *h)
 {
     return h->cfg->head_bytes_max != 0 ? h->cfg->head_bytes_max : H1_HEAD_BYTES_MAX;

@@ -66,6 +66,7 @@ struct conn {
     bool finish;   /* linger once everything is written */
     bool patient;  /* it lingers for CONN_STALL_MS, unless the server is going down */
     bool secure;   /* over TLS */
+    bool is_own_client; /* its TLS handshake says so: api/tls/alpn.h */
     bool wary;     /* it asks and gives up, again and again: CONN_WARY_BYTES */
     const char *common_name; /* of the client's verified certificate; "" without one. The io's */
     struct tls_session *tls; /* the io's, once the handshake is complete; may be NULL */
@@ -147,6 +148,7 @@ struct hub {
     struct conn *waiting; /* the line of those that wait for such a step */
     struct conn *begun;   /* the same for those that have had one */
     unsigned n_asks;     /* questions to name servers that are under way */
+    unsigned n_held_shakes; /* TLS handshakes that wait until the server is ready */
     struct slab slab; /* of the sessions */
     TAILQ_HEAD(, web_stream) pulled; /* HTTP/2 exchanges whose `written` callback is due */
     struct bytes answer_fields, answer_pairs; /* scratch of one HTTP/2 answer's head */
@@ -167,6 +169,7 @@ const char *hub_date(struct hub *h); /* the value of a Date field */
 
 /* What the configuration comes to. The number of fields grows with the size of the head. */
 bool hub_speaks_h2(const struct hub *h);
+bool hub_is_ready(const struct hub *h);
 uint32_t hub_head_bytes_max(const struct hub *h);
 uint32_t hub_fields_max(const struct hub *h);
 uint64_t hub_body_bytes_max(const struct hub *h);

@@ -305,7 +305,8 @@ static void request_received(struct conn *c, struct h2_stream *s, bool ended)
 }
 
 /* gRPC's C core and gRPC for Java allow the server no streams. gRPC for Go, which etcdctl and the
- * kubelet's probes use, and Pintle's own client leave this setting out. */
+ * kubelet's probes use, and Pintle's own client leave this setting out. Without TLS, nothing else tells
+ * them apart. */
 static bool forbids_streams(const nghttp2_settings *settings)
 {
     for (size_t i = 0; i < settings->niv; i++) {
@@ -341,7 +342,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         }
         break;
     case NGHTTP2_SETTINGS:
-        if (!h->settings_seen && !forbids_streams(&frame->settings)) {
+        if (!h->settings_seen && !c->secure && !forbids_streams(&frame->settings)) {
             h->is_silent = false; /* this client may have come to save a snapshot or to probe */
         }
         h->settings_seen = true;
@@ -523,7 +524,7 @@ bool h2_start(struct conn *c)
     h->trust = h->resets;
     h->chatter = (struct allowance){H2_CHATTER_BURST, h->since_ms};
     h->frame_left = NGHTTP2_CLIENT_MAGIC_LEN;
-    h->is_silent = c->hub->cfg->is_ready != NULL && !c->hub->cfg->is_ready(c->hub->cfg->ready_arg);
+    h->is_silent = !c->is_own_client && !hub_is_ready(c->hub);
     h2_rearm(c);
     if (c->hub->draining) {
         h2_drain(c);

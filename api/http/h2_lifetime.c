@@ -133,7 +133,7 @@ void h2_timer(struct conn *c)
     if (h->goaway == GOAWAY_NOTICE && now >= h->goaway_ms + H2_GOAWAY_MS) {
         final_goaway(c);
     }
-    if (h->is_silent && cfg->is_ready(cfg->ready_arg)) {
+    if (h->is_silent && hub_is_ready(c->hub)) {
         h->is_silent = false;
         conn_mark_dirty(c);
     }

@@ -82,7 +82,7 @@
 #define H2_PARTIAL_BYTES_MAX                                                                       \
     (128u * 1024u * 1024u) /* half-received messages of one connection: ResourceExhausted */
 #define CONN_SEND_AWAY_MS 3000u /* a younger connection is not sent away, so that no client spins */
-#define H2_SILENT_POLL_MS 100u  /* a connection that gets no SETTINGS asks this often whether the server is ready */
+#define H2_SILENT_POLL_MS 100u  /* a connection that gets no answer asks this often whether the server is ready */
 #define H2_GOAWAY_MS                                                                               \
     1000u /* between the shutdown notice and the final GOAWAY, when its ping stays away */
 /* grpc-go's pings for its bandwidth estimate get one answer in so many bytes, or in that time. */

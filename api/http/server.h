@@ -37,8 +37,10 @@ struct http_config {
      * an exchange that serves only http_exchange_identity. NULL: all are known. See
      * http_server_vouch. */
     bool (*vouches)(void *arg, const struct http_exchange *x, struct slice fields);
-    /* While this returns false, a new HTTP/2 connection of gRPC's C core or of gRPC for Java gets no
-     * SETTINGS, so those clients use their other addresses. Called on any loop. NULL: always ready. */
+    /* While this returns false, new HTTP/2 clients get no answer, so that they use their other
+     * addresses. With TLS, that is all but Pintle's own: their TLS handshake is held, or their
+     * SETTINGS if ALPN has not chosen h2. Without TLS, gRPC's C core and gRPC for Java get no
+     * SETTINGS. Called on any loop. NULL: always ready. */
     bool (*is_ready)(void *arg);
     void *ready_arg;
     unsigned connections_max; /* 0: no bound; at it the listeners rest */

@@ -2,7 +2,8 @@
  *
  *   listener ──► plain ──► protocols                 (no TLS, or a first letter where both are spoken)
  *          └───► shaking ──► up ──► protocols        (TLS)
- *                   │ └────► asking ──► up           (the certificate's names have to be looked up)
+ *                   │ ├────► asking ──► up           (the certificate's names have to be looked up)
+ *                   │ └────► waiting ──► shaking     (the server is not ready for this client)
  *                   └──────► rejected, with one line in the log
  *
  * Sealed bytes are written at once; what the kernel does not take waits in `next` while `sending` is on its way, so that they stay in order.
@@ -40,6 +41,8 @@ struct seal {
     bool told;     /* why it was turned away, or nobody wants to know */
     struct tls_ask *ask; /* name servers are being asked; nothing is read meanwhile */
     struct bytes held;   /* owned; came before that */
+    struct sock *waiting;    /* the owner while its handshake waits for the server, and otherwise NULL */
+    struct loop_timer retry; /* set while it waits */
 };
 
 struct sock {
@@ -422,6 +425,48 @@ static bool check_place(struct sock *s, struct slice left)
     return place == TLS_PLACE_RIGHT;
 }
 
+/* --- a handshake waits until the server is ready (http_config.is_ready) ------------------------------------------------------ */
+
+static void stop_waiting(struct sock *s)
+{
+    s->seal->waiting = NULL;
+    s->conn.hub->n_held_shakes--;
+    loop_timer_clear(s->conn.hub->loop, &s->seal->retry);
+}
+
+static void on_retry(struct loop *l, struct loop_timer *timer)
+{
+    struct sock *s = CONTAINER_OF(timer, struct seal, retry)->waiting;
+    struct hub *h = s->conn.hub;
+    bool is_ready = hub_is_ready(h);
+    if (!is_ready || !loop_quota_take(l, &h->shakes, SHAKES_PER_TURN)) {
+        loop_timer_set(l, timer, loop_now_ms(l) + (is_ready ? 1 : H2_SILENT_POLL_MS));
+        return;
+    }
+    stop_waiting(s);
+    tls_session_hold_h2(s->seal->session, false);
+    conn_timer_in(&s->conn, CONN_SETUP_MS);
+    unseal(s, slice_str(""));
+}
+
+/* It waits without a deadline, because tonic fails a call for each connection that is closed. The socket is still read, to notice
+ * a client that leaves. All that a client can send before it has an answer is an alert, by which it leaves too. */
+static void start_waiting(struct sock *s, struct slice left)
+{
+    struct hub *h = s->conn.hub;
+    if (s->seal->waiting == NULL) {
+        s->seal->waiting = s;
+        s->seal->retry.fire = on_retry;
+        loop_timer_set(h->loop, &s->seal->retry, loop_now_ms(h->loop) + H2_SILENT_POLL_MS);
+        if (h->n_held_shakes++ < TLS_HELD_SHAKES_MAX) {
+            conn_timer_in(&s->conn, 0);
+        }
+    }
+    if (left.len > 0) {
+        conn_kill(&s->conn);
+    }
+}
+
 /* --- sealed bytes come in ---------------------------------------------------------------------------------------------- */
 
 /* false: nothing more is read now. */
@@ -432,7 +477,11 @@ static bool unseal_step(struct sock *s, struct slice *in)
     switch (tls_session_read(s->seal->session, in, h->plain, TLS_RECORD_BYTES, &n, &h->sealed)) {
     case TLS_HUNGRY:
         return false;
+    case TLS_HELD:
+        start_waiting(s, *in);
+        return false;
     case TLS_UP:
+        s->conn.is_own_client = tls_session_is_own_client(s->seal->session);
         s->conn.common_name = tls_session_common_name(s->seal->session);
         s->conn.tls = s->seal->session;
         const X509 *peer = tls_session_peer(s->conn.tls);
@@ -468,7 +517,9 @@ static void seal_close(struct conn *c)
 {
     struct sock *s = sock_of(c);
     struct seal *t = s->seal;
-    if (!tls_session_is_up(t->session) && !c->hub->draining) {
+    if (t->waiting != NULL) {
+        stop_waiting(s);
+    } else if (!tls_session_is_up(t->session) && !c->hub->draining) {
         tell_rejected(s, "tls: handshake not completed in time");
     }
     if (t->ask != NULL) {
@@ -507,6 +558,7 @@ static void start_tls(struct sock *s)
     if (h->cfg->prefer_h2) {
         tls_session_prefer_h2(s->seal->session);
     }
+    tls_session_hold_h2(s->seal->session, !hub_is_ready(h));
     s->tls = NULL;
     s->conn.io = &seal_io;
     s->conn.secure = true;

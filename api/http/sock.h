@@ -3,7 +3,7 @@
  * What        From an accepted descriptor to a struct conn: libuv's reads and writes, and where the listener says so, TLS between them and the
  *             protocols.
  * Callers     api/http/listener.c.   Thread  the hub's loop.
- * Bounds      A handshake is part of CONN_SETUP_MS. Beyond an idle connection's session nothing is held.
+ * Bounds      A handshake is part of CONN_SETUP_MS, unless it waits for the server. Beyond an idle connection's session nothing is held.
  */
 #ifndef API_HTTP_SOCK_H
 #define API_HTTP_SOCK_H
@@ -13,6 +13,7 @@
 #include "api/http/conn.h"
 
 #define TLS_UNSENT_BYTES_MAX (1024u * 1024u) /* sealed and not yet on the wire; over: closed */
+#define TLS_HELD_SHAKES_MAX 256u /* of one loop, that wait for the server without a deadline; further ones keep CONN_SETUP_MS */
 #define TLS_ASKS_MAX 16u /* certificates of one loop that name servers are asked about at once; over: closed */
 
 struct sock_origin {

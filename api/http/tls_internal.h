@@ -69,6 +69,7 @@ long tls_bio_ctrl(BIO *b, int cmd, long num, void *ptr);
 struct tls_session; /* opaque */
 enum tls_step {
     TLS_HUNGRY, /* all of the input is taken */
+    TLS_HELD,   /* see tls_session_hold_h2; nothing behind the ClientHello is taken */
     TLS_UP,     /* the handshake is complete; call again */
     TLS_DATA,   /* plain bytes; call again */
     TLS_END,    /* the peer will send no more */
@@ -77,6 +78,9 @@ enum tls_step {
 /* `h1`, `h2`: what may be spoken over it. */
 struct tls_session *tls_session_open(struct tls *t, bool h1, bool h2);
 void tls_session_prefer_h2(struct tls_session *s); /* for a client that offers both */
+/* While it `holds`, a client that would get h2 gets no answer to its ClientHello, unless it is one of Pintle's own. */
+void tls_session_hold_h2(struct tls_session *s, bool holds);
+bool tls_session_is_own_client(const struct tls_session *s); /* after TLS_UP; see api/tls/alpn.h */
 void tls_session_set_socket(struct tls_session *s, int fd); /* borrowed; only asked for its address */
 int tls_session_socket(const struct tls_session *s);        /* -1: none */
 void tls_session_close(struct tls_session **s);

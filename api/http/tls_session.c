@@ -10,6 +10,7 @@
 
 #include "api/http/tls_clients.h"
 #include "api/http/tls_internal.h"
+#include "api/tls/alpn.h"
 #include "api/tls/chain.h"
 #include "api/tls/context.h"
 #include "api/tls/flaw.h"
@@ -22,6 +23,8 @@ struct tls_session {
     int fd;
     bool h1, h2;
     bool prefer_h2;
+    bool holds_h2;      /* tls_session_hold_h2 */
+    bool is_own_client; /* it offers TLS_OWN_PROTOCOL */
     bool up;
     bool broken;
     size_t silent_bytes; /* taken since the last plain byte */
@@ -117,17 +120,39 @@ static bool offers(const unsigned char *list, unsigned len, const char *name)
     return false;
 }
 
-/* A client that offers both gets HTTP/1.1 unless h2 is preferred. gRPC clients offer only h2. */
-static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_len, const unsigned char *in, unsigned in_len, void *arg)
+static const char h1_name[] = "http/1.1";
+static const char h2_name[] = "h2";
+
+/* A client that offers both gets HTTP/1.1 unless h2 is preferred. gRPC clients offer only h2. NULL: it offers neither. */
+static const char *protocol_for(const struct tls_session *s, const unsigned char *list, unsigned len)
 {
-    static const char h1[] = "http/1.1";
-    static const char h2[] = "h2";
+    const char *h1 = s->h1 && offers(list, len, h1_name) ? h1_name : NULL;
+    return (h1 == NULL || s->prefer_h2) && s->h2 && offers(list, len, h2_name) ? h2_name : h1;
+}
+
+/* OpenSSL calls this before it has answered or computed anything, and again at each attempt to go on. */
+static int hold_hello(SSL *ssl, int *alert, void *arg)
+{
+    (void)alert;
     (void)arg;
     const struct tls_session *s = SSL_get_app_data(ssl);
-    const char *chosen = s->h1 && offers(in, in_len, h1) ? h1 : NULL;
-    if ((chosen == NULL || s->prefer_h2) && s->h2 && offers(in, in_len, h2)) {
-        chosen = h2;
+    const unsigned char *extension = NULL;
+    size_t n = 0;
+    if (!s->holds_h2 || SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_application_layer_protocol_negotiation, &extension, &n) != 1 || n < 2) {
+        return SSL_CLIENT_HELLO_SUCCESS;
     }
+    const unsigned char *list = extension + 2; /* behind its length, which OpenSSL checks later */
+    unsigned len = (unsigned)n - 2;
+    bool waits = protocol_for(s, list, len) == h2_name && !offers(list, len, TLS_OWN_PROTOCOL);
+    return waits ? SSL_CLIENT_HELLO_RETRY : SSL_CLIENT_HELLO_SUCCESS;
+}
+
+static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_len, const unsigned char *in, unsigned in_len, void *arg)
+{
+    (void)arg;
+    struct tls_session *s = SSL_get_app_data(ssl);
+    const char *chosen = protocol_for(s, in, in_len);
+    s->is_own_client = offers(in, in_len, TLS_OWN_PROTOCOL);
     if (chosen == NULL) {
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     }
@@ -141,6 +166,7 @@ void tls_session_rules(SSL_CTX *ctx, bool demand)
     SSL_CTX_set_verify(ctx, demand ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE, NULL);
     SSL_CTX_set_cert_verify_callback(ctx, verify, NULL);
     SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, NULL);
+    SSL_CTX_set_client_hello_cb(ctx, hold_hello, NULL);
 }
 
 /* The handshake goes on, but its result stays a failure, so the session has no common name. */
@@ -186,6 +212,16 @@ void tls_session_prefer_h2(struct tls_session *s)
     s->prefer_h2 = true;
 }
 
+void tls_session_hold_h2(struct tls_session *s, bool holds)
+{
+    s->holds_h2 = holds;
+}
+
+bool tls_session_is_own_client(const struct tls_session *s)
+{
+    return s->is_own_client;
+}
+
 void tls_session_set_socket(struct tls_session *s, int fd)
 {
     s->fd = fd;
@@ -224,6 +260,8 @@ static enum tls_step after(struct tls_session *s, int rc)
     switch (SSL_get_error(s->ssl, rc)) {
     case SSL_ERROR_WANT_READ:
         return TLS_HUNGRY;
+    case SSL_ERROR_WANT_CLIENT_HELLO_CB:
+        return TLS_HELD;
     case SSL_ERROR_ZERO_RETURN:
         return TLS_END;
     default: /* OpenSSL's numbers */

@@ -43,7 +43,7 @@ def identity(ca, certificate, key):
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     tls.check_hostname = False
     tls.verify_flags |= X509_V_FLAG_NO_CHECK_TIME
-    tls.set_alpn_protocols(["h2"])
+    tls.set_alpn_protocols(["h2", "pintle"])  # a member without a quorum holds the others
     if ca is None:
         tls.verify_mode = ssl.CERT_NONE
     else:
