@@ -85,6 +85,7 @@ foreach(target tools_pintlectl_test_dashboard_metrics fuzz_dashboard_metrics)
 endforeach()
 
 pintle_fuzz(cgroups      DEPS pintle_base)
+pintle_fuzz(env_file     DEPS pintle_base)
 pintle_fuzz(url          DEPS pintle_base)
 pintle_fuzz(wire         DEPS pintle_base)
 pintle_fuzz(name_files   DEPS pintle_srv)

@@ -6,6 +6,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
+#include "base/env_file.h"
 #include "base/ip.h"
 #include "base/linked.h"
 #include "base/url.h"
@@ -430,48 +431,25 @@ const char *registry_file_parse(struct arena *a, struct slice text, struct regis
     return r.error;
 }
 
-/* The value of the variable `name`. If it is assigned more than once, the last assignment
- * counts. */
-static const char *assigned(struct reader *r, const char *text, const char *name)
+static const char *variable(struct reader *r, const struct env_file *file, const char *name)
 {
-    const char *found = "";
-    STRINGS_EACH (line, str_split(r->a, text, '\n')) {
-        const char *rest = *line + strspn(*line, " \t");
-        if (str_starts(rest, name) &&
-            rest[strlen(name) + strspn(rest + strlen(name), " \t")] == '=') {
-            found = str_trim(r->a, strchr(rest, '=') + 1);
-        }
-    }
-    size_t len = strlen(found);
-    bool quoted = len >= 2 && strchr("\"'", found[0]) != NULL && found[len - 1] == found[0];
-    return plain_text(r, name, quoted ? slice_of(found + 1, len - 2) : slice_str(found));
-}
-
-static const char *variable(struct reader *r, const char *text, const char *name)
-{
-    const char *value = assigned(r, text, name);
-    return value[0] != '\0' ? value : assigned(r, text, str_lower(r->a, name));
+    const char *value = str_or(env_file_get(file, name), "");
+    value = value[0] != '\0' ? value : str_or(env_file_get(file, str_lower(r->a, name)), "");
+    return plain_text(r, name, slice_str(value));
 }
 
 const char *registry_proxy_parse(struct arena *a, struct slice variables,
                                  struct registry_proxy *out)
 {
     struct reader r = {.a = a};
-    struct bytes joined = {0};
-    for (struct slice rest = str_to_utf8(a, variables); rest.len > 0;) {
-        if (!str_skip(&rest, "\\\n") && !str_skip(&rest, "\\\r\n")) {
-            bytes_add(&joined, rest.data, 1);
-            rest = slice_of(rest.data + 1, rest.len - 1);
-        }
-    }
-    const char *text = str_take_bytes(a, &joined);
+    const struct env_file file = env_file_parse(a, variables);
     const struct registry_proxy proxy = {
-        .http = proxy_url(&r, "HTTP_PROXY", variable(&r, text, "HTTP_PROXY")),
-        .https = proxy_url(&r, "HTTPS_PROXY", variable(&r, text, "HTTPS_PROXY")),
-        .exempt = variable(&r, text, "NO_PROXY"),
+        .http = proxy_url(&r, "HTTP_PROXY", variable(&r, &file, "HTTP_PROXY")),
+        .https = proxy_url(&r, "HTTPS_PROXY", variable(&r, &file, "HTTPS_PROXY")),
+        .exempt = variable(&r, &file, "NO_PROXY"),
     };
     if (r.error == NULL) {
         *out = proxy;
     }
-    return r.error;
+    return str_or(file.problem, r.error);
 }

@@ -58,7 +58,7 @@ struct registry_file {
 MUST_CHECK const char *registry_file_parse(struct arena *a, struct slice text,
                                            struct registry_file *out);
 /* Read HTTP_PROXY, HTTPS_PROXY and NO_PROXY from the content of a systemd EnvironmentFile. Returns
- * NULL, or the error. */
+ * NULL, or the error. *out is also filled if the error is only a line that systemd ignores. */
 MUST_CHECK const char *registry_proxy_parse(struct arena *a, struct slice variables,
                                             struct registry_proxy *out);
 

@@ -65,7 +65,7 @@ static bool overrides_retention(const char *state_dir)
     struct arena *a = xarena_create(4096);
     struct settings file = {.arena = a, .tables = (const struct flag *const[]){flag_table, NULL}};
     const char *unread = NULL;
-    settings_read_file(&file, file_read(a, host_record_overrides_file(a, state_dir), &unread));
+    settings_read_variables(&file, file_read(a, host_record_overrides_file(a, state_dir), &unread));
     bool found = false;
     for (size_t i = 0; i < file.n; i++) {
         found |= str_eq(file.items[i].name, OPT_AUTO_COMPACTION_RETENTION->name);

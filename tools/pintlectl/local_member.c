@@ -16,12 +16,21 @@ extern const struct flag flag_table[]; /* the server's */
 
 /* Adds the settings of one file to `s`. In YAML, the section peer-transport-security has the same
  * keys as the section for clients, and would override them, so it is skipped. */
-static void read_settings(struct settings *s, const char *path)
+static void read_settings(struct settings *s, const char *path, bool is_yaml)
 {
     struct bytes file = {0};
     struct bytes kept = {0};
     const char *unread = collect_file(AT_FDCWD, path, 0, &file);
     (void)unread; /* an unreadable file gives no settings */
+    if (!is_yaml) {
+        const char *problem = settings_read_variables(s, bytes_slice(&file));
+        if (problem != NULL) {
+            advise("the member does not get all of its settings as they are written",
+                   str_printf(s->arena, "%s: %s", path, problem), "correct that file");
+        }
+        bytes_deinit(&file);
+        return;
+    }
     bool is_for_peers = false;
     STRINGS_EACH (line, str_split(s->arena, str_take_bytes(s->arena, &file), '\n')) {
         if (strchr(" \t\r#", (*line)[0]) == NULL) {
@@ -60,12 +69,12 @@ struct local_member local_member_find(struct arena *a, const char *const *settin
 {
     struct settings s = {.arena = a, .tables = (const struct flag *const[]){flag_table, NULL}};
     STRINGS_EACH (path, settings_files) {
-        read_settings(&s, *path);
+        read_settings(&s, *path, str_ends(*path, ".yml") || str_ends(*path, ".yaml"));
     }
     const char *config_file = value_of(&s, "config-file");
     if (config_file != NULL) {
         s.n = 0; /* a member with a configuration file ignores its variables */
-        read_settings(&s, config_file);
+        read_settings(&s, config_file, true);
     }
     /* With a state directory, the member's own certificate lacks clientAuth, so root's is used
      * instead. */

@@ -209,8 +209,8 @@ static void the_proxy_comes_from_the_file_or_from_variables(void **state)
         "proxy: {https_proxy: 'http://u:%23@p:3128', no_proxy: 'a,10.0.0.0/8'}", NULL};
     static const char *const variables[] = {
         "HTTPS_PROXY=http://u:%23@p:3128\nhttps_proxy=other\nNO_PROXY=a,10.0.0.0/8",
-        "\xef\xbb\xbfhttps_proxy = \"u:%23@p:3128\"\r\n\r\n#HTTP_PROXY=x\r\nHTTP_PROXY_2=x\r\n"
-        "NO_PROXY=first\r\n NO_PROXY='a,\\\r\n10.0.0.0/8'\r\n",
+        "https_proxy = \"u:%23@p:3128\"\r\n\r\n#HTTP_PROXY=x\r\nHTTP_PROXY_2=x\r\n"
+        "NO_PROXY=first\r\n NO_PROXY=a,\\\n10.0.0.0/8\r\n",
         NULL};
     struct arena *a = *state;
     STRINGS_EACH (text, files) {
@@ -221,6 +221,10 @@ static void the_proxy_comes_from_the_file_or_from_variables(void **state)
         assert_null(registry_proxy_parse(a, slice_str(*text), &proxy));
         assert_text(*text, environment(a, &proxy), wanted);
     }
+    const struct slice marked = slice_str("\xef\xbb\xbfHTTPS_PROXY=p:1\nHTTP_PROXY=p:2");
+    assert_non_null(strstr(registry_proxy_parse(a, marked, &proxy), "byte-order mark"));
+    assert_string_equal(proxy.https, "");
+    assert_string_equal(proxy.http, "http://p:2");
     assert_null(registry_proxy_parse(a, slice_str("NO_PROXY=a"), &proxy));
     assert_string_equal(proxy.https, "");
     assert_true(str_starts(environment(a, parsed(a, "proxy: {}").proxy),

@@ -1,6 +1,7 @@
 /* settings.c - see settings.h. */
 #include "tools/lib/report/settings.h"
 
+#include "base/env_file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "tools/lib/report/sieve.h"
@@ -151,6 +152,27 @@ void settings_read_file(struct settings *s, struct slice text)
             }
         }
     }
+}
+
+const char *settings_read_variables(struct settings *s, struct slice text)
+{
+    const struct env_file file = env_file_parse(s->arena, text);
+    STRINGS_EACH (variable, file.variables) {
+        char *value = str_copy(s->arena, *variable);
+        const char *name = strsep(&value, "=");
+        bool is_ours = str_starts(name, "ETCD_") && !strpbrk(name, "abcdefghijklmnopqrstuvwxyz");
+        const struct flag *f = is_ours ? find_flag(s, flag_name_of(s->arena, name)) : NULL;
+        size_t i = 0;
+        while (f != NULL && i < s->n && !str_eq(s->items[i].name, f->name)) {
+            i++;
+        }
+        if (f != NULL && i < s->n) {
+            s->items[i] = (struct setting){f->name, value, may_show(f, value)};
+        } else {
+            add_flag(s, f, value);
+        }
+    }
+    return file.problem;
 }
 
 void setting_print(struct bytes *out, const struct setting *setting)

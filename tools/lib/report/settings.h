@@ -28,7 +28,11 @@ struct settings {
     size_t n, n_left_out;
 };
 
+/* This guesses what a damaged line means, so only a report may use it for a file of variables. */
 void settings_read_file(struct settings *s, struct slice text);
+/* Read the ETCD_ variables that systemd would give to the server. Each replaces an earlier setting
+ * of its flag. Returns the file's problem (base/env_file.h), or NULL. */
+const char *settings_read_variables(struct settings *s, struct slice text);
 /* Read the words of a command line. The list ends with NULL. */
 void settings_read_words(struct settings *s, const char *const *words);
 /* Append "NAME=VALUE". */

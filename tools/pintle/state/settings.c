@@ -25,7 +25,7 @@ static void read_running(struct running *s, const struct round *r)
     struct settings file = {.arena = a,
                             .tables = (const struct flag *const[]){up_shared_flags, NULL}};
     const char *unread = NULL; /* the service's user may lack the permission */
-    settings_read_file(&file, file_read(a, host_record_overrides_file(a, r->dir), &unread));
+    settings_read_variables(&file, file_read(a, host_record_overrides_file(a, r->dir), &unread));
     for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
         const char *text = shared_flag_text(a, f, flag_by_name(&r->config->flags, f->name));
         const char *value = str_eq(text, RETENTION_AUTO) ? shared_saved_form(f, text) : text;

@@ -42,7 +42,8 @@ struct host {
     const char *const *inherited;
     const char *const *shared; /* host_write_state puts this into the record (record.h) */
     const char *const *overrides;
-    bool has_overrides; /* their file has a line that is no comment */
+    bool has_overrides;           /* their file sets a variable */
+    const char *settings_problem; /* a line of either file that systemd ignores, or NULL */
 
     /* The CAs that the command uses, and that host_write_state will write. */
     struct authorities cas;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/env_file.h"
 #include "base/ip.h"
 #include "base/linked.h"
 #include "base/shell_word.h"
@@ -22,8 +23,8 @@
 
 /* --- lists --- */
 
-/* Changes one of h->settings. The settings file is read by systemd, by shells and by
- * settings_read_file. A value is refused if it has characters that those could read differently. */
+/* Changes one of h->settings. The settings file is read by systemd, by shells and by release 0.7. A
+ * value is refused if it has characters that those could read differently. */
 static void set(struct host *h, const char *name, const char *value)
 {
     for (const char *c = value; *c != '\0'; c++) {
@@ -31,6 +32,9 @@ static void set(struct host *h, const char *name, const char *value)
             host_fail(h, "the value of --%s cannot hold a control character, \"'\" or \" #\"",
                       name);
         }
+    }
+    if (env_file_parse(h->arena, slice_str(str_printf(h->arena, "A='%s'", value))).problem != NULL) {
+        host_fail(h, "the value of --%s is not UTF-8, so systemd would ignore all settings", name);
     }
     h->settings = setting_with(h->arena, h->settings, name, value);
 }
@@ -51,34 +55,34 @@ const char *host_url(struct host *h, const struct flag_key *key)
 
 const char *const *host_read_settings(struct host *h, const char *path, bool *has_lines)
 {
-    struct slice text = slice_str("");
-    enum err e = str_read_file(h->arena, path, &text, &h->ec);
-    host_check(h, e == ERR_NOT_FOUND ? OK : e);
+    const char *error = NULL;
+    const struct slice text = file_read(h->arena, path, &error);
+    if (error != NULL) {
+        host_fail(h, "%s", error);
+    }
     struct settings file = {.arena = h->arena,
                             .tables = (const struct flag *const[]){flag_table, NULL}};
-    settings_read_file(&file, text);
+    const char *problem = settings_read_variables(&file, text);
+    if (problem != NULL) {
+        h->settings_problem = str_printf(h->arena, "%s: %s.", path, problem);
+    }
     *has_lines = file.n + file.n_left_out > 0;
     const char *const *list = NULL;
     for (const struct setting *s = file.items; s < file.items + file.n; s++) {
-        if (strchr(s->name, '_') == NULL) { /* skips variables such as https_proxy */
-            list = setting_with(h->arena, list, s->name, s->value);
-        }
+        list = setting_with(h->arena, list, s->name, s->value);
     }
     return list;
 }
 
 void host_export_bucket_keys(struct host *h)
 {
-    struct slice text = slice_str("");
-    enum err e = str_read_file(h->arena, h->overrides_file, &text, &h->ec);
-    host_check(h, e == ERR_NOT_FOUND ? OK : e);
-    STRINGS_EACH (line, str_split(h->arena, (const char *)text.data, '\n')) {
-        char *value = str_trim(h->arena, *line);
-        const char *name = strsep(&value, "=");
-        if (str_starts(name, "AWS_") && value != NULL) {
-            value += strspn(value, "\"'");
-            value[strcspn(value, "\"'")] = '\0';
-            (void)setenv(name, value, false); /* if it fails, the bucket's refusal is reported */
+    const char *unread = NULL; /* host_read_settings has reported it */
+    const struct env_file file =
+        env_file_parse(h->arena, file_read(h->arena, h->overrides_file, &unread));
+    STRINGS_EACH (variable, file.variables) {
+        const char *name = str_of_slice(h->arena, slice_of(*variable, strcspn(*variable, "=")));
+        if (str_starts(name, "AWS_")) { /* if this fails, the bucket's refusal is reported */
+            (void)setenv(name, env_file_get(&file, name), false);
         }
     }
 }
@@ -394,6 +398,9 @@ void host_check_values(struct host *h)
 
 void host_check_settings(struct host *h)
 {
+    if (h->settings_problem != NULL) {
+        host_fail(h, "%s", h->settings_problem);
+    }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_CONFIG_FILE, OPT_STATE_DIR, OPT_FORCE_NEW_CLUSTER)) {
         if (setting_in(h->overrides, (*key)->name) != NULL) {
             host_fail(h, "%s sets %s, which does not go with `pintle up`; remove that line",
