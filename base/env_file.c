@@ -98,7 +98,8 @@ struct env_file env_file_parse(struct arena *a, struct slice text)
     struct reader r = {.a = a, .text = str_of_slice(a, text)};
     if (strlen(r.text) < text.len) {
         r.line = r.text + strlen(r.text);
-        complain(&r, "systemd ignores a whole file with a NUL byte, as in UTF-16. Save it as UTF-8");
+        complain(&r,
+                 "systemd ignores a whole file with a NUL byte, as in UTF-16. Save it as UTF-8");
         return (struct env_file){NULL, r.problem};
     }
     const char **variables = xarena_calloc(a, text.len / strlen("A=\n") + 2, sizeof(*variables));

@@ -135,6 +135,8 @@ class OneHost(Case):
             host.environment = {}
             for reason, line in [("remove that line", "ETCD_FORCE_NEW_CLUSTER=true"),
                                  ("has its data in", f"ETCD_DATA_DIR={host.home}/other"),
+                                 ("line 1: systemd ignores", "ETCD_LOG_LEVEL: debug"),
+                                 ("comment behind a value", "ETCD_LOG_LEVEL=debug # for now"),
                                  ("ETCD_SNAPSHOT_COUNT", "ETCD_SNAPSHOT_COUNT=many")]:
                 override(host, line)
                 self.refuses(host, reason, "up")
@@ -142,6 +144,8 @@ class OneHost(Case):
         self.refuses(blank, "outside the data", "up", f"--state-dir={blank.data_dir}/keys")
         self.refuses(blank, "no CAs to replace", "up", "--new-cas")
         self.refuses(member, "keeps its name", "up", "--name=other")
+        with socket.create_server(("127.0.0.1", blank.port)):
+            self.refuses(member, "another program listens", "up", f"--peer-port={blank.port}")
         lock = os.open(member.state_dir, os.O_RDONLY)
         self.addCleanup(os.close, lock)
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -13,6 +13,7 @@
 #include "tools/pintle/preflight/command.h"
 #include "tools/pintle/run.h"
 #include "tools/pintle/up/command.h"
+#include "tools/pintle/up/trial.h"
 
 /* Read by jemalloc (docs/decisions/0028-allocator.md). Freed memory returns within a second. */
 const char *const malloc_conf =
@@ -25,6 +26,9 @@ int main(int argc, char **argv)
     up_command_run(argc, argv);
     if (argc > 1 && strcmp(argv[1], "preflight") == 0) {
         return preflight_main(argc, argv, environ);
+    }
+    if (argc == 4 && strcmp(argv[1], TRIAL_COMMAND) == 0) {
+        return trial_main(argv[2], argv[3]);
     }
     struct server_end end = server_main(argc, argv, environ, NULL);
     if (getpid() != 1 && end.signal != 0) {

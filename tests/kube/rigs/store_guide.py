@@ -173,7 +173,7 @@ class Cases(Steps):
     def test_the_service_can_write_where_its_backups_go(self):
         (a,) = self.cluster("a")
         run(a, "cd /var/backups; sudo mkdir -p disk/lost+found shared; sudo touch shared/file")
-        self.assertIn("sandbox", refused(a, "sudo pintle up --snapshot-dir /tmp/backups"))
+        self.assertIn("reboot", refused(a, "sudo pintle up --snapshot-dir /tmp/backups"))
         for path in "/var/backups/shared", "/var/backups/shared/file":
             self.assertIn("cannot write", refused(a, f"sudo pintle up --snapshot-dir {path}"))
             self.assertEqual(run(a, f"stat -c %U {path}"), "root\n")

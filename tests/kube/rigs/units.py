@@ -6,8 +6,9 @@ A unit that runs keeps its text until `daemon-reload`, `enable` or `disable`.
 
 It honours Wants, Requires, BindsTo, PartOf, After, Before, Conflicts, ConditionPathExists, Type
 (simple, notify, oneshot), RemainAfterExit, ExecStartPre, ExecStart, ExecStop, ExecStopPost,
-Environment, EnvironmentFile, Restart, RestartSec, RestartPreventExitStatus, TimeoutStopSec and
-KillMode. A session stands for the unit's cgroup. It has no sandbox, user or limit on starts.
+Environment, EnvironmentFile, Restart, RestartSec, RestartPreventExitStatus, TimeoutStopSec,
+KillMode and StandardOutput=file:. A session stands for the unit's cgroup. It has no sandbox or
+limit on starts. It ignores User, but a test's drop-in can name one in X-User.
 """
 import contextlib
 import fcntl
@@ -132,7 +133,12 @@ class Unit:
             variables.get(word[1:], "").split() if word.startswith("$") else [word]))
         if not os.path.exists(program) and not os.path.exists(f"{self.home}/{NO_PACKAGE}"):
             program = program.removeprefix("/usr/local/bin/")
-        return subprocess.Popen([program, *words], cwd="/", start_new_session=True, env=variables)
+        user = self.value("X-User") if not line.startswith("+") else ""
+        as_user = {"user": user, "group": user, "extra_groups": []} if user else {}
+        kind, _, path = self.value("StandardOutput").partition(":")
+        with open(path, "wb") if kind == "file" else contextlib.nullcontext() as output:
+            return subprocess.Popen([program, *words], cwd="/", start_new_session=True,
+                                    env=variables, stdout=output, **as_user)
 
     def run_all(self, key, **more):
         """Runs commands up to the first that fails, and returns its exit status."""
@@ -293,7 +299,9 @@ class Unit:
 
     def show(self, options):
         word, exits, pid = self.state()
+        has_failed = word == "failed" or (word == "activating" and exits and not pid)
         known = {"ActiveState": word, "MainPID": pid, "NRestarts": exits, "FragmentPath": self.path,
+                 "Result": "exit-code" if has_failed else "success",
                  "LoadState": "loaded" if self.text else "not-found",
                  "NeedDaemonReload": "no" if self.text == self.on_disk else "yes"}
         asked = [name for option in options if option.startswith("--property=")

@@ -24,9 +24,8 @@ ARCHIVE = "pintle-0.0-linux-amd64.tar.gz"
 EXAMPLE = "NAME=a IP=192.0.2.1"
 # What systemd does for the unit's User and StateDirectory.
 DROP_IN = """[Service]
-ExecStartPre=install -d -o pintle -m 700 /var/lib/pintle /var/lib/pintle-state
-ExecStart=
-ExecStart=setpriv --reuid=pintle --regid=pintle --clear-groups /usr/local/bin/pintle
+ExecStartPre=+install -d -o pintle -m 700 /var/lib/pintle /var/lib/pintle-state
+X-User=pintle
 """
 # `ssh HOST COMMAND` gives the command to the agent of the running host of that name.
 SSH = f"""#!{sys.executable} -S

@@ -11,7 +11,7 @@
 #define ROUND_MS 1500 /* after this long, each member's gauges are newer than this command */
 
 /* The new CAs alone would mean that the old ones are dropped, so the old ones come first. */
-static void note_cas(struct host *h)
+static void note_new_cas(struct host *h)
 {
     const struct target cluster = ask_own_cluster(h);
     const char *own = keys_fingerprint(h->arena, &h->cas);
@@ -93,10 +93,16 @@ static void drop_old_cas(struct host *h)
     if (str_in(str_or(old, ""), noted) && !flag_yes(&h->flags, OPT_CUT_OFF_CLIENTS)) {
         refuse_while_in_use(h, running);
     }
-    /* Leave only the new CA in the cluster's notes. Later backups then name only that one, so a
-     * restore refuses them together with an invitation that has the old CAs. */
+}
+
+/* Leaves only the new CA in the cluster's notes. Later backups then name only that one, so a restore
+ * refuses them together with an invitation that has the old CAs. */
+static void note_drop(struct host *h)
+{
+    const struct target cluster = ask_own_cluster(h);
+    const char *own = keys_fingerprint(h->arena, &h->cas);
     host_check(h, ask_set_note(h, &cluster, NOTE_CA, own, true));
-    STRINGS_EACH (other, noted) {
+    STRINGS_EACH (other, notes_of(h->arena, cluster.roles, NOTE_CA)) {
         host_check(h, ask_set_note(h, &cluster, NOTE_CA, *other, str_eq(*other, own)));
     }
 }
@@ -110,7 +116,6 @@ const char *host_change_cas(struct host *h)
         } else {
             host_use_cas(h, keys_replace(h->arena, &h->cas));
         }
-        note_cas(h);
     } else if (flag(&h->flags, OPT_CAS_FROM)->changed) {
         take_cas(h);
     } else if (flag_yes(&h->flags, OPT_DROP_OLD_CAS)) {
@@ -126,4 +131,13 @@ const char *host_change_cas(struct host *h)
                  "  2. Invite each application again.\n"
                  "  3. On one host: sudo pintle up --drop-old-cas\n"
                  "  4. Save a new invitation.\n";
+}
+
+void host_note_cas(struct host *h)
+{
+    if (flag_yes(&h->flags, OPT_NEW_CAS)) {
+        note_new_cas(h);
+    } else if (flag_yes(&h->flags, OPT_DROP_OLD_CAS)) {
+        note_drop(h);
+    }
 }

@@ -72,6 +72,11 @@ enum up_verdict up_decide(const struct up_facts *f)
     return has_peers(record) ? UP_START : UP_ALONE;
 }
 
+bool restart_costs_quorum(const struct restart_facts *f)
+{
+    return f->is_voter && f->n_voters > 1 && f->n_others_ready <= f->n_voters / 2;
+}
+
 /* Whether the host's store is of the target's history. Equal cluster ids do not prove that, because
  * --force-new-cluster keeps the id and begins a new history. A store whose history has no name yet
  * has the cluster's id in its place, and matches any history of that cluster. */

@@ -73,6 +73,16 @@ enum up_verdict {
 
 enum up_verdict up_decide(const struct up_facts *f);
 
+/* A cluster that has a quorum, as one of its running members sees it before a restart. */
+struct restart_facts {
+    bool is_voter;
+    size_t n_voters;
+    size_t n_others_ready; /* the other voters that have a leader, and are not under repair */
+};
+
+/* A sole voter is exempt, because it could never be changed otherwise. */
+bool restart_costs_quorum(const struct restart_facts *f);
+
 /* --- up --join --- */
 
 /* A cluster that has just answered a linearizable read, and so has a quorum. */

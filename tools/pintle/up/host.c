@@ -27,7 +27,7 @@ _Noreturn void host_fail(struct host *h, const char *fmt, ...)
     const char *text = NULL;
     STR_FORMAT_ARGUMENTS(text, h->arena, fmt);
     (void)fflush(stdout);
-    (void)fprintf(stderr, "Error: %s\n", text);
+    (void)fprintf(stderr, "Error: %s%s\n", text, str_or(h->undone, ""));
     janitor_end();
     host_resume(h);
     exit(1);
@@ -65,12 +65,13 @@ static bool has_service(struct host *h)
 }
 
 /* Whether a given --data-dir is meant for the systemd service, and not for a member in the
- * foreground. It is not if the service's sandbox hides it, or if it has a state directory beside
- * it, as only a member in the foreground does. */
+ * foreground. It is not if it is temporary, if the service's sandbox hides it, or if it has a state
+ * directory beside it, as only a member in the foreground does. */
 static bool is_for_service(struct host *h, const char *data_dir)
 {
-    return !host_is_hidden_from_service(h, data_dir) &&
-           !files_exist(str_printf(h->arena, "%s" STATE_SUFFIX, data_dir)) && has_service(h);
+    return !host_is_emptied_at_boot(h, data_dir) &&
+           !files_exist(str_printf(h->arena, "%s" STATE_SUFFIX, data_dir)) && has_service(h) &&
+           host_directory_error(h, data_dir, true) != ENOENT;
 }
 
 static void find_places(struct host *h)
@@ -155,6 +156,7 @@ void host_lock(struct host *h)
     /* Read the files again, because another command may have changed them before this one got the
      * lock. */
     host_open(h);
+    h->former = h->record;
     host_write_as_service(h);
     host_check(h, erase_keys_if_removed(h->arena, h->state_dir, &h->record, &h->ec));
     if (swap_is_pending(h->data_dir)) {
@@ -296,6 +298,21 @@ void host_follow_notes(struct host *h, const char *const *noted_cas)
 
 /* --- saving --- */
 
+void host_write_settings(struct host *h)
+{
+    host_write_as_root(h);
+    struct slice text = slice_str(host_settings_text(h));
+    if (!file_holds(h->settings_file, text)) {
+        /* The directory must be open to the service's user, who reads other files in it, such as a
+         * bucket's credentials. */
+        if (h->is_system) {
+            host_make_directory(h, SYSTEM_SETTINGS_DIR, 0755);
+        }
+        host_check(h, replace_file(h->settings_file, text, 0600, &h->ec));
+    }
+    host_write_as_service(h);
+}
+
 void host_write_state(struct host *h)
 {
     ASSERT(h->swap.lock != NULL);
@@ -325,16 +342,7 @@ void host_write_state(struct host *h)
             str_printf(a, "%s/" STATE_RECORD ".%s", h->state_dir, keys_fingerprint(a, &old.cas));
         host_check(h, replace_file(copy, slice_str(host_record_text(a, &old)), 0600, &h->ec));
     }
-    host_write_as_root(h);
-    struct slice text = slice_str(host_settings_text(h));
-    if (!file_holds(h->settings_file, text)) {
-        /* The directory must be open to the service's user, who reads other files in it, such as a
-         * bucket's credentials. */
-        if (h->is_system) {
-            host_make_directory(h, SYSTEM_SETTINGS_DIR, 0755);
-        }
-        host_check(h, replace_file(h->settings_file, text, 0600, &h->ec));
-    }
-    host_write_as_service(h);
+    h->has_written = true;
+    host_write_settings(h);
     host_check(h, host_record_save(a, h->state_dir, &h->record, &h->ec));
 }

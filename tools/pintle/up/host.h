@@ -20,6 +20,7 @@
 #include "tools/pintle/up/flags.def"
 
 #define HOST_UNIT "pintle.service"
+#define HOST_JOURNAL "`sudo journalctl -eu pintle`"
 #define HOST_JOIN_COMMAND "ssh MEMBER sudo pintle invite | sudo pintle up --join -"
 
 /* Settings are lists of "flag=value", with the names of the server's flags. */
@@ -53,6 +54,13 @@ struct host {
     bool has_stopped_service;
     /* If positive, a restore listens at the client port with it, until the member takes over. */
     int claim_fd;
+
+    const char *unit; /* the service's unit with its drop-ins, once a trial has needed it */
+    unsigned n_trials;
+    const char *checked_settings; /* the text that host_check_needs has passed */
+    struct host_record former;    /* the record as host_lock has found it */
+    bool has_written;             /* host_write_state has run */
+    const char *undone;           /* why the change was taken back; host_fail appends it */
 };
 
 /* --- host.c --- */
@@ -85,6 +93,8 @@ void host_use_cas(struct host *h, struct authorities cas);
 void host_follow_notes(struct host *h, const char *const *noted_cas);
 /* Write the settings, and then the record with h->cas. */
 void host_write_state(struct host *h);
+/* Write only the settings. */
+void host_write_settings(struct host *h);
 /* Make h->swap.next the member's files. The old ones are kept, and their place is printed. */
 void host_commit_data(struct host *h, const struct local_data *old);
 
@@ -102,14 +112,41 @@ void host_provide_directory(struct host *h, const char *path);
 /* The same for the directory of backups. An existing one that may belong to other programs is left
  * alone. */
 void host_provide_backups(struct host *h);
-/* Fail if the service could not keep backups in a --snapshot-dir that the command was given. */
-void host_check_backups(struct host *h);
-/* Whether the service cannot keep files at `path`, because the unit's sandbox hides it, or because
- * its content is deleted when the service stops or the host reboots. */
-bool host_is_hidden_from_service(struct host *h, const char *path);
+/* Whether host_provide_backups would give `path` to the service's user. */
+bool host_may_take_backups(struct host *h, const char *path);
+/* Fail if the data directory is root's, and has the files of other programs. */
+void host_refuse_other_files(struct host *h);
+
+/* --- trial_unit.c --- */
+
+/* The answer to a question of trial.h, from a process that systemd has started like the member, with
+ * h->settings. */
+const char *host_ask_service(struct host *h, const char *question, const char *argument);
+/* The errno with which the service would fail to keep files at `path`, or 0. ENOENT means that its
+ * sandbox hides the path. `is_own`: the directory will be created for its user, or given to it. */
+int host_directory_error(struct host *h, const char *path, bool is_own);
+
+/* --- needs.c --- */
+
+bool host_is_emptied_at_boot(struct host *h, const char *path);
+/* Fail if the member could not keep its data, or its backups at a new place. */
+void host_check_needs(struct host *h);
+
+/* --- change.c --- */
+
+/* The last check of `up` on a member: fail if its changes need a restart that would cost the cluster
+ * its quorum, unless --force is given. */
+void host_check_restart(struct host *h);
+/* The started member has exited. Undo this command's change of its settings, start it, and fail. */
+_Noreturn void host_handle_exit(struct host *h);
 
 /* --- service.c --- */
 
+/* Run systemctl, which is the first of the words, and return its output. */
+const char *host_systemctl(struct host *h, const char *const *words);
+bool host_service_has_process(struct host *h);
+/* The last lines of a unit's journal that are no routine messages, each behind a line end. */
+const char *host_journal(struct host *h, const char *unit);
 /* Whether the service has settings that neither the package nor `up` has made. Returns their file,
  * or NULL. */
 const char *host_find_foreign_settings(struct host *h);
@@ -144,7 +181,8 @@ const char *const *host_shared_settings(struct host *h);
 void host_choose_settings(struct host *h, const char *const *invited, const char *address);
 void host_set_name(struct host *h, const char *name);
 /* Fail if the server would refuse the settings, or could not listen at a new address, or if they
- * would begin plain backups in a bucket without --snapshot-unencrypted. */
+ * would begin plain backups in a bucket without --snapshot-unencrypted. It includes
+ * host_check_needs, and changes nothing. */
 void host_check_settings(struct host *h);
 /* The part of that which looks at no port, since a restore may already hold its own. */
 void host_check_values(struct host *h);
@@ -172,9 +210,11 @@ const char *host_find_name(struct host *h);
 
 /* --- cas.c --- */
 
-/* Carries out --new-cas, --cas-from or --drop-old-cas. Returns the text that tells the operator
- * what to do next. */
+/* Checks --new-cas, --cas-from or --drop-old-cas, and chooses h->cas accordingly. It changes
+ * nothing yet. Returns the text that tells the operator what to do next. */
 const char *host_change_cas(struct host *h);
+/* Tells the cluster of that choice. */
+void host_note_cas(struct host *h);
 
 /* --- former_hosts.c --- */
 

@@ -313,6 +313,9 @@ static void get_listed(struct host *h, struct join *j)
          * changed. */
         host_stop(h);
     }
+    if (j->plan.verdict == JOIN_STAY) {
+        host_check_restart(h);
+    }
     uint64_t cluster_id = j->target.cluster_id;
     uint64_t end_ms = ask_deadline_ms(h);
     while (j->plan.self == NULL || j->plan.namesake != NULL) {

@@ -16,31 +16,54 @@
 #include "tools/pintle/up/ask.h"
 
 #define UNIT_FILE "/etc/systemd/system/" HOST_UNIT
-#define JOURNAL "`sudo journalctl -eu pintle`"
-/* A start has failed once the service has been without a process for this long in total. */
-#define ABSENCE_MS_MAX 10000u
-#define REFUSAL_MS_MAX 5000u /* the same for a member that refuses clients */
+#define REFUSAL_MS_MAX 5000u /* a start has failed if the member refuses clients for this long */
 #define PROMOTION_WAIT_MS 20000u
+#define JOURNAL_LINES_MAX 6u
 
-static void systemctl(struct host *h, const char *const *words)
-{
-    const char *error = systemctl_run(h->arena, NULL, words);
-    if (error != NULL) {
-        host_fail(h, "%s", error);
-    }
-}
-
-static bool service_has_process(struct host *h)
+static enum err ask_program(struct host *h, const char *const *words, const char **out)
 {
     struct bytes output = {0};
-    const struct task_program show = {
-        .words = STRINGS("systemctl", "show", "--value", "-p", "MainPID", HOST_UNIT),
-        .output = &output,
-        .timeout_ms = SYSTEMCTL_WAIT_MS};
-    bool has =
-        task_ask_program(NULL, &show, &h->ec) == OK && output.len > 0 && output.data[0] != '0';
-    bytes_deinit(&output);
-    return has;
+    const struct task_program program = {
+        .words = words, .output = &output, .timeout_ms = SYSTEMCTL_WAIT_MS};
+    enum err e = task_ask_program(NULL, &program, &h->ec);
+    *out = str_take_bytes(h->arena, &output);
+    return e;
+}
+
+const char *host_systemctl(struct host *h, const char *const *words)
+{
+    const char *output = NULL;
+    host_check(h, ask_program(h, words, &output));
+    return output;
+}
+
+/* Lines "NAME=value". There are none while systemd gives no answer, as during its own upgrade. */
+static const char *const *service_state(struct host *h)
+{
+    const char *text = NULL;
+    (void)!ask_program(
+        h, STRINGS("systemctl", "show", "-p", "MainPID,Result,ActiveState,Job", HOST_UNIT), &text);
+    return str_split(h->arena, text, '\n');
+}
+
+bool host_service_has_process(struct host *h)
+{
+    return !str_eq(str_or(setting_in(service_state(h), "MainPID"), "0"), "0");
+}
+
+const char *host_journal(struct host *h, const char *unit)
+{
+    const char *text = NULL; /* after a failure it is empty, and the caller's message must do */
+    (void)!ask_program(h, STRINGS("journalctl", "--sync"), &text);
+    (void)!ask_program(h, STRINGS("journalctl", "-q", "-o", "cat", "-n", "100", "-u", unit), &text);
+    const char *const *lines = NULL;
+    STRINGS_EACH (line, str_split(h->arena, text, '\n')) {
+        if ((*line)[0] != '\0' && !str_starts(*line, "{\"level\":\"info\"")) {
+            lines = string_list_with(h->arena, lines, str_printf(h->arena, "\n  %s", *line));
+            lines += string_list_count(lines) > JOURNAL_LINES_MAX;
+        }
+    }
+    return str_join(h->arena, lines, "");
 }
 
 /* --- settings that the operator has made by hand --- */
@@ -101,8 +124,8 @@ void host_stop(struct host *h)
         return;
     }
     if (h->is_service) {
-        h->has_stopped_service = service_has_process(h);
-        systemctl(h, STRINGS("systemctl", "stop", HOST_UNIT));
+        h->has_stopped_service = host_service_has_process(h);
+        host_systemctl(h, STRINGS("systemctl", "stop", HOST_UNIT));
     }
     host_provide_directory(h, h->data_dir);
     enum err e = swap_open(&h->swap, h->data_dir, host_setting(h, OPT_WAL_DIR), &h->ec);
@@ -151,11 +174,24 @@ static const Etcdserverpb__StatusResponse *ask_if_ready(struct host *h, const ch
     return is_ready && *refusal == NULL ? status : NULL;
 }
 
+/* Only systemd can tell an exit from a start that waits for the network, or for ExecStartPre=. Its
+ * result stays until the next attempt. */
+static void check_process(struct host *h)
+{
+    const char *const *state = service_state(h);
+    if (!str_eq(str_or(setting_in(state, "Result"), "success"), "success")) {
+        host_handle_exit(h);
+    }
+    if (str_in("ActiveState=inactive", state) && str_in("Job=", state)) {
+        host_fail(h, "the member is stopped. " HOST_JOURNAL " has its log.%s",
+                  host_journal(h, HOST_UNIT));
+    }
+}
+
 static const Etcdserverpb__StatusResponse *await_service(struct host *h, const char *url)
 {
     uint64_t now_ms = clock_now_ms(clock_real());
     uint64_t end_ms = now_ms + (uint64_t)MAX(flag_number(&h->flags, OPT_TIMEOUT), 0) / 1000000u;
-    uint64_t absent_ms = 0;
     uint64_t refusal_ms = 0;
     const char *refusal = NULL;
     const Etcdserverpb__StatusResponse *status = NULL;
@@ -165,14 +201,11 @@ static const Etcdserverpb__StatusResponse *await_service(struct host *h, const c
         if (refusal_ms >= REFUSAL_MS_MAX) {
             host_fail(h, "%s", refusal);
         }
-        absent_ms += service_has_process(h) ? 0 : ASK_PAUSE_MS;
-        if (absent_ms >= ABSENCE_MS_MAX) {
-            host_fail(h, "the member does not stay up. " JOURNAL " says why.");
-        }
+        check_process(h);
         if (clock_now_ms(clock_real()) >= end_ms) {
             host_fail(h,
                       "the member is not ready yet. It may be fetching a large store, or waiting "
-                      "for a quorum, and goes on by itself. See " JOURNAL
+                      "for a quorum, and goes on by itself. See " HOST_JOURNAL
                       ". If a majority of the voters is lost for good, run `pintle recover` on a "
                       "survivor.");
         }
@@ -250,11 +283,11 @@ void host_start(struct host *h, const char *next_steps)
     }
     systemctl_forget_failures(h->arena, NULL, HOST_UNIT);
     if (h->claim_fd > 0) { /* enabling is slow, and the port should be free only for a moment */
-        systemctl(h, STRINGS("systemctl", "enable", HOST_UNIT));
+        host_systemctl(h, STRINGS("systemctl", "enable", HOST_UNIT));
         release_claim(h);
-        systemctl(h, STRINGS("systemctl", "start", "--no-block", HOST_UNIT));
+        host_systemctl(h, STRINGS("systemctl", "start", "--no-block", HOST_UNIT));
     } else {
-        systemctl(h, STRINGS("systemctl", "enable", "--now", "--no-block", HOST_UNIT));
+        host_systemctl(h, STRINGS("systemctl", "enable", "--now", "--no-block", HOST_UNIT));
     }
     report_role(h, host_url(h, OPT_ADVERTISE_CLIENT_URLS));
     host_forget_restore(h);

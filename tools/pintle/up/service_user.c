@@ -5,7 +5,6 @@
  * setfsuid, and is otherwise still root. It keeps the capability to read every file, which it needs
  * for backups and invitations. Programs that it starts run as root.
  */
-#include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
 #include <pwd.h>
@@ -71,10 +70,10 @@ void host_make_directory(struct host *h, const char *path, mode_t mode)
 }
 
 /* A mistyped --data-dir, such as /srv, must not hand other programs' files to the service. */
-static void refuse_other_files(struct host *h, const char *path)
+void host_refuse_other_files(struct host *h)
 {
-    const char *error = NULL;
-    STRINGS_EACH (name, file_list(h->arena, path, &error)) {
+    const char *path = h->data_dir, *error = NULL;
+    STRINGS_EACH (name, files_owner(path).user == 0 ? file_list(h->arena, path, &error) : NULL) {
         if (!str_starts(*name, LAYOUT_MEMBER) && !str_starts(*name, "MOVING-") &&
             !str_in(*name,
                     STRINGS(LAYOUT_LOCK, LAYOUT_NOTICE, LAYOUT_BACKUPS, LAYOUT_LOST_FOUND))) {
@@ -93,27 +92,18 @@ void host_provide_directory(struct host *h, const char *path)
     host_make_directory(h, path, 0700);
     if (h->is_service) {
         const struct passwd *user = find_user(h);
-        if (str_eq(path, h->data_dir) && files_owner(path).user == 0) {
-            refuse_other_files(h, path);
+        if (str_eq(path, h->data_dir)) {
+            host_refuse_other_files(h);
         }
         host_check(h, files_give(path, (struct file_owner){user->pw_uid, user->pw_gid, 0}, &h->ec));
     }
     host_write_as_service(h);
 }
 
-bool host_is_hidden_from_service(struct host *h, const char *path)
-{
-    bool is_hidden = false;
-    STRINGS_EACH (top, STRINGS("/home/", "/root/", "/tmp/", "/var/tmp/", "/dev/", "/run/")) {
-        is_hidden |= str_starts(str_printf(h->arena, "%s/", path), *top);
-    }
-    return is_hidden;
-}
-
 /* Whether the directory of backups may be given to the service's user. That holds for the default
  * directory, for one that does not exist yet, and for one that is root's and has nothing but
  * lost+found, like a freshly mounted disk. */
-static bool may_take_backups(struct host *h, const char *path)
+bool host_may_take_backups(struct host *h, const char *path)
 {
     const char *error = NULL;
     struct stat found;
@@ -127,27 +117,7 @@ static bool may_take_backups(struct host *h, const char *path)
 void host_provide_backups(struct host *h)
 {
     const char *path = host_setting(h, OPT_SNAPSHOT_DIR);
-    if (path[0] != '\0' && may_take_backups(h, path)) {
+    if (path[0] != '\0' && host_may_take_backups(h, path)) {
         host_provide_directory(h, path);
-    }
-}
-
-/* The command has to check this, because the member starts even if it cannot keep backups. In the
- * service's private /tmp they would even seem to succeed, and then vanish. */
-void host_check_backups(struct host *h)
-{
-    const char *path = host_setting(h, OPT_SNAPSHOT_DIR);
-    if (!h->is_service || !flag(&h->flags, OPT_SNAPSHOT_DIR)->changed) {
-        return;
-    }
-    if (host_is_hidden_from_service(h, path)) {
-        host_fail(h, "the service's sandbox keeps no files in %s. Choose another --snapshot-dir.",
-                  path);
-    }
-    if (!may_take_backups(h, path) && faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) != 0) {
-        host_fail(h,
-                  "the user " SERVICE_USER
-                  " cannot write to %s. Give --snapshot-dir a new directory in it.",
-                  path);
     }
 }

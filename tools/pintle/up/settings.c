@@ -6,7 +6,6 @@
 
 #include "base/env_file.h"
 #include "base/ip.h"
-#include "base/linked.h"
 #include "base/shell_word.h"
 #include "base/string_list.h"
 #include "base/url.h"
@@ -14,9 +13,9 @@
 #include "tools/lib/report/settings.h"
 #include "tools/pintle/flag_table.h"
 #include "tools/pintle/own_address.h"
-#include "tools/pintle/server.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/up/host.h"
+#include "tools/pintle/up/trial.h"
 
 #define LEARNERS_MAX "8" /* so that a whole cluster can join at once */
 #define NAME_BYTES_MAX 63u
@@ -33,7 +32,8 @@ static void set(struct host *h, const char *name, const char *value)
                       name);
         }
     }
-    if (env_file_parse(h->arena, slice_str(str_printf(h->arena, "A='%s'", value))).problem != NULL) {
+    if (env_file_parse(h->arena, slice_str(str_printf(h->arena, "A='%s'", value))).problem !=
+        NULL) {
         host_fail(h, "the value of --%s is not UTF-8, so systemd would ignore all settings", name);
     }
     h->settings = setting_with(h->arena, h->settings, name, value);
@@ -319,9 +319,12 @@ static void check_listener(struct host *h, const struct flag_key *key)
     bool is_new = !str_eq(url, str_or(setting_in(h->saved, key->name), "")) &&
                   setting_in(h->overrides, key->name) == NULL;
     int error = is_new ? own_address_bind_error(host_in(h, key), port_in(h, key)) : 0;
-    /* EADDRINUSE is an error only on a host that is no member yet. Otherwise the member itself may
-     * hold the port, under its old settings. */
-    if (error == EADDRINUSE && h->saved == NULL) {
+    bool is_own_port = false; /* the member itself may hold it, under its old settings */
+    FLAG_KEYS_EACH (old, FLAG_KEYS(OPT_LISTEN_CLIENT_URLS, OPT_LISTEN_PEER_URLS)) {
+        is_own_port |= str_ends(str_or(setting_in(h->saved, (*old)->name), ""),
+                                str_printf(h->arena, ":%s", port_in(h, key)));
+    }
+    if (error == EADDRINUSE && !is_own_port) {
         host_fail(
             h, "another program listens at %s. Stop it, or choose --client-port and --peer-port.",
             url_address(url));
@@ -360,38 +363,14 @@ static void check_bucket(struct host *h)
     }
 }
 
-/* Returns the reason why the server would refuse the settings, or NULL. It runs the server's own
- * checks, as `pintle preflight` does. */
-static const char *find_obstacle(struct host *h)
-{
-    struct preflight_findings findings;
-    struct server *s = xarena_calloc(h->arena, 1, sizeof(*s));
-    struct config *c = &s->config;
-    flag_set_init(&c->flags, flag_table);
-    c->findings = &findings;
-    c->log = preflight_findings_init(&findings);
-    c->scratch_dir = str_copy(h->arena, h->state_dir);
-    const char *obstacle = NULL;
-    if (config_try(c, (char **)(uintptr_t)host_variables(h), &h->ec) != OK) {
-        obstacle = h->ec.text;
-    } else {
-        server_try_services(s);
-    }
-    LINKED_EACH (f, findings.first) {
-        if (obstacle == NULL && f->severity == SEVERITY_OBSTACLE) {
-            obstacle = str_copy(h->arena, f->message);
-        }
-    }
-    config_deinit(c);
-    preflight_findings_deinit(&findings);
-    return obstacle;
-}
-
 void host_check_values(struct host *h)
 {
-    const char *obstacle = find_obstacle(h);
-    if (obstacle != NULL) {
-        host_fail(h, "the member would refuse its settings: %s", obstacle);
+    const char *obstacle = h->is_service ? host_ask_service(h, TRIAL_START, h->state_dir)
+                                         : trial_answer(h->arena, TRIAL_VALUES, h->state_dir,
+                                                        (char **)(uintptr_t)host_variables(h));
+    if (obstacle[0] != '\0') {
+        host_fail(h, "the member would refuse its settings%s: %s",
+                  h->is_service ? ", with the user and the sandbox of " HOST_UNIT : "", obstacle);
     }
     check_bucket(h);
 }
@@ -416,13 +395,18 @@ void host_check_settings(struct host *h)
                       variable, h->overrides_file);
         }
     }
-    host_check_values(h);
+    if (!h->is_service) {
+        host_check_values(h);
+    }
     if (str_eq(host_url(h, OPT_LISTEN_CLIENT_URLS), host_url(h, OPT_LISTEN_PEER_URLS))) {
         host_fail(h, "clients and peers need different ports; see --client-port and --peer-port");
     }
-    host_check_backups(h);
     check_listener(h, OPT_LISTEN_CLIENT_URLS);
     check_listener(h, OPT_LISTEN_PEER_URLS);
+    if (h->is_service) { /* this tries the listeners too, but has less advice about them */
+        host_check_values(h);
+    }
+    host_check_needs(h);
 }
 
 bool host_has_changes(struct host *h)

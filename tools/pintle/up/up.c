@@ -136,14 +136,19 @@ static void start(struct host *h, const char *voter_url)
         host_stop(h);
     }
     const char *next_steps = host_change_cas(h);
+    host_check_restart(h);
+    /* Up to here, nothing was changed. */
+    host_note_cas(h);
     if (self != NULL && !str_eq(self->peer_url, host_url(h, OPT_INITIAL_ADVERTISE_PEER_URLS)) &&
         host_has_changes(h)) {
         const struct target cluster = ask_own_cluster(h);
         host_announce_address(h, &cluster, h->record.member_id);
     }
-    /* The next host's command then finds the note at once. After a failure, this member adds it from
-     * its record. */
-    STRINGS_EACH (part, voter_url != NULL ? notes_split(h->arena, h->shared[0]) : NULL) {
+    /* The member adds the note from its record before it admits clients. So under systemd the
+     * cluster gets no settings with which the member exits. Nobody waits for a member in the
+     * foreground, so there the note is added now, for the next host's command. */
+    bool adds_note = voter_url != NULL && !h->is_service;
+    STRINGS_EACH (part, adds_note ? notes_split(h->arena, h->shared[0]) : NULL) {
         if (ask_set_note(h, &(struct target){.url = voter_url}, NOTE_SETTINGS, *part, true) != OK) {
             break;
         }

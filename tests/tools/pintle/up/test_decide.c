@@ -349,10 +349,34 @@ static void a_restore_begins_above_all_that_the_host_may_have_seen(void **state)
     assert_true(restore_revision(7, INT64_MAX) < INT64_C(1) << 53); /* exact in JSON clients */
 }
 
+static void a_restart_needs_a_majority_of_other_voters(void **state)
+{
+    (void)state;
+    const struct {
+        const char *claim;
+        struct restart_facts facts;
+        bool costs_quorum;
+    } rows[] = {
+        {"a sole voter may restart", {true, 1, 0}, false},
+        {"so may a learner", {false, 3, 1}, false},
+        {"one of two may not", {true, 2, 1}, true},
+        {"one of three may", {true, 3, 2}, false},
+        {"unless another is down", {true, 3, 1}, true},
+        {"half of four are too few", {true, 4, 2}, true},
+        {"three of five are enough", {true, 5, 3}, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (restart_costs_quorum(&rows[i].facts) != rows[i].costs_quorum) {
+            fail_msg("%s", rows[i].claim);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(up_in_each_state),
+        cmocka_unit_test(a_restart_needs_a_majority_of_other_voters),
         cmocka_unit_test(a_join_in_each_state),
         cmocka_unit_test(a_join_gives_up_only_the_writes_of_a_note),
         cmocka_unit_test(a_host_does_not_leave_a_serving_cluster),
