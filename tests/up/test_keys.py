@@ -206,6 +206,9 @@ class Invitations(Case):
                 "with empty lines": "\n\n" + text.replace("\n", "\n\n"),
                 "indented and padded": textwrap.indent(text, " \t ").replace("\n", "  \n"),
                 "without the last line end": text.rstrip(),
+                "joined with spaces": text.replace("\n", " "),
+                "joined with nothing": text.replace("\n", ""),
+                "as a string of JSON": text.replace("\n", "\\n"),
                 "without the comment": "".join(lines[1:]),
                 "through ssh -t": ("[sudo] password for admin: \n" + text
                                    + "Connection to a closed.\n").replace("\n", "\r\n"),
@@ -217,7 +220,7 @@ class Invitations(Case):
                 ("is empty", ""),
                 ("has no line", "sudo: a terminal is required to read the password\n"),
                 ("has no line", textwrap.indent(text, "> ")),
-                ("has no line", text.replace("\n", " ")),
+                ("cut short", text.replace("\n", " ")[:-200]),
                 ("has no line", (a.state_dir / "root.key").read_bytes()),
                 ("cut short", "".join(lines[:-1])),
                 ("cut short", text[:-200]),

@@ -13,6 +13,7 @@
 #define VERSION "1"
 #define LAST_LINE "end"
 #define EMPTY_FIELD "-"
+#define JOINT_BYTES_MAX 32u             /* of what stands for a line end in a joined invitation */
 #define REVISION_MAX (INT64_C(1) << 62) /* leaves room for a restore to raise the revision */
 
 enum field_kind { FIELD_ID, FIELD_LIST, FIELD_PEM };
@@ -158,6 +159,68 @@ static char *take_line(char **rest)
     return line;
 }
 
+/* --- an invitation whose lines were joined; docs/data-format.md has the rules --- */
+
+/* Whether `text` begins with a word that invitations have, and its space. */
+static bool begins_line(const char *text)
+{
+    bool begins = str_starts(text, "revision ") || str_starts(text, "member ");
+    for (const struct field *f = fields; f < fields + ARRAY_LEN(fields); f++) {
+        begins |= str_starts(text, f->word) && text[strlen(f->word)] == ' ';
+    }
+    return begins;
+}
+
+/* Returns where the line at `line` ends, or NULL if it has more values than its word takes. Only a
+ * setting's value may have spaces. */
+static const char *find_line_end(const char *line, const char *joint)
+{
+    const char *end = line;
+    for (int n = str_starts(line, "member ") ? 4 : 1; n > 0 && *end != '\0'; end++) {
+        n -= *end == ' ';
+    }
+    for (; *end != '\0' && !(str_starts(end, joint) && begins_line(end + strlen(joint))); end++) {
+        if (*end == ' ' && !str_starts(line, "setting ")) {
+            return NULL;
+        }
+    }
+    return end;
+}
+
+/* Returns `text` with its line ends back, if a password field has dropped them, or has put spaces or
+ * the two characters \n in their place. Any other text is returned as it is. */
+static char *split_joined(struct arena *a, char *text)
+{
+    const char *first = strstr(text, FIRST_WORD " " VERSION);
+    const char *after = first != NULL ? first + strlen(FIRST_WORD " " VERSION) : "";
+    size_t n = 0;
+    while (n < JOINT_BYTES_MAX && !begins_line(after + n) && strspn(after + n, " \t\\rn") > 0) {
+        n++;
+    }
+    if (!begins_line(after + n)) {
+        return text;
+    }
+    const char *joint = str_of_slice(a, slice_of(after, n));
+    const char *last_line = str_printf(a, "%s" LAST_LINE, joint);
+    char *body = str_of_slice(a, slice_of(after + n, strcspn(after + n, "\r\n")));
+    size_t len = strlen(body);
+    while (len > 0 && !str_starts(body + len, last_line)) {
+        len--;
+    }
+    body[len] = '\0';
+    struct bytes out = {0};
+    bytes_add_str(&out, FIRST_WORD " " VERSION "\n");
+    for (const char *line = body, *end = NULL;
+         len > 0 && (end = find_line_end(line, joint)) != NULL; line = end + n) {
+        bytes_printf(&out, "%.*s\n", (int)(end - line), line);
+        if (*end == '\0') {
+            bytes_add_str(&out, LAST_LINE);
+            break;
+        }
+    }
+    return str_take_bytes(a, &out);
+}
+
 enum err host_record_parse(struct arena *a, struct slice text, struct host_record *out,
                            struct err_ctx *ec)
 {
@@ -166,7 +229,7 @@ enum err host_record_parse(struct arena *a, struct slice text, struct host_recor
     }
     const struct authority none = {"", "", "", ""};
     struct reader r = {.arena = a, .record.cas = {none, none}};
-    char *rest = str_of_slice(a, str_to_utf8(a, text));
+    char *rest = split_joined(a, str_of_slice(a, str_to_utf8(a, text)));
     bool has_begun = false;
     for (size_t number = 1; rest != NULL; number++) {
         char *line = take_line(&rest);

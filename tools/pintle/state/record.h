@@ -104,7 +104,8 @@ struct host_record {
 #define RECORD_REVISION_STEP 1000000
 
 /* Parse a record or an invitation. People copy and paste invitations, so any line endings and
- * indentation are accepted, and text before the first line, such as sudo's prompt, is skipped.
+ * indentation are accepted, and text before the first line, such as sudo's prompt, is skipped. An
+ * invitation is also read if its lines were joined into one.
  *
  * Errors: ERR_INVALID, with the line's number; ERR_LIMIT; ERR_UNSUPPORTED, if a later release has
  * written it. */

@@ -75,6 +75,36 @@ static void the_files_of_release_0_7_are_read(void **state)
     assert_true(pki_is_signed_by(slice_str(made.certificate), slice_str(record.cas.client.old)));
 }
 
+static void an_invitation_whose_lines_were_joined_is_read_exactly(void **state)
+{
+    struct arena *a = *state;
+    struct host_record awkward = parse(a, sample(a, "0.7.invitation"));
+    awkward.members = host_record_member(a, 1, "member", "https://setting:1", "https://backend:2");
+    awkward.settings =
+        STRINGS("snapshot-schedule=0 3 * * *", "snapshot-url=", "quota-backend-bytes=1");
+    awkward.revoked = STRINGS("revoked", "backend+0123abcd");
+    STRINGS_EACH (text, STRINGS(sample(a, "0.7.invitation"), host_record_text(a, &awkward))) {
+        const struct host_record whole = parse(a, *text);
+        STRINGS_EACH (joint, STRINGS("", " ", "  ", "\t", "\\n", "\\r\\n")) {
+            const char *joined = str_join(a, str_split(a, *text, '\n'), *joint);
+            STRINGS_EACH (form, STRINGS(joined, str_printf(a, "\"%s\"\n", joined))) {
+                const struct host_record read = parse(a, *form);
+                assert_string_equal(host_record_text(a, &read), host_record_text(a, &whole));
+            }
+            for (size_t len = 0; len < strlen(joined) - strlen(*joint); len++) {
+                struct arena *scratch = xarena_create(0);
+                struct host_record cut;
+                assert_true(host_record_parse(scratch, slice_of(joined, len), &cut, NULL) != OK ||
+                            keys_check(&cut.cas, NULL) != OK);
+                arena_destroy(&scratch);
+            }
+        }
+    }
+    struct host_record record;
+    const char *unknown = "pintle-cluster 1 revoked a a-later-word b revoked c end";
+    assert_int_equal(host_record_parse(a, slice_str(unknown), &record, NULL), ERR_INVALID);
+}
+
 static void a_text_that_is_cut_anywhere_is_refused(void **state)
 {
     struct arena *a = *state;
@@ -183,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_files_of_release_0_7_are_read),
+        cmocka_unit_test(an_invitation_whose_lines_were_joined_is_read_exactly),
         cmocka_unit_test(a_text_that_is_cut_anywhere_is_refused),
         cmocka_unit_test(each_fault_is_named),
         cmocka_unit_test(each_limit_holds),
