@@ -5,7 +5,8 @@
 
 A client in another language is a program whose arguments are endpoints. For each line
 `ID VERB KEY SECONDS` of its input it begins a call with that deadline. When the call ends it prints
-`ID`, or `ID ERROR`. It repeats nothing that its library does not repeat.
+`ID`, or `ID ERROR`. It repeats nothing that its library does not repeat. If ETCDCTL_CACERT names a
+CA's file, it uses TLS, and the certificates must also be for localhost.
 """
 import base64
 import concurrent.futures

@@ -6,6 +6,7 @@ import io.etcd.jetcd.Client;
 import io.etcd.jetcd.Watch;
 import io.etcd.jetcd.options.WatchOption;
 import java.io.BufferedReader;
+import java.io.File;
 import java.io.InputStreamReader;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -36,7 +37,12 @@ public class Jetcd {
     }
 
     public static void main(String[] endpoints) throws Exception {
-        var client = Client.builder().endpoints(endpoints).build();
+        var builder = Client.builder().endpoints(endpoints);
+        var authority = System.getenv("ETCDCTL_CACERT");
+        if (authority != null) {
+            builder.authority("localhost").sslContext(tls -> tls.trustManager(new File(authority)));
+        }
+        var client = builder.build();
         new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> {
             var words = line.split(" ");
             call(client, words[1], ByteSequence.from(words[2], UTF_8))

@@ -2,6 +2,8 @@
 
 bench/faults/callers.py describes the input and output.
 """
+import os
+import pathlib
 import sys
 import threading
 
@@ -40,8 +42,14 @@ def answer(channel, number, verb, key, seconds):
 
 
 def main():
-    target = "ipv4:" + ",".join(url.removeprefix("http://") for url in sys.argv[1:])
-    channel = grpc.insecure_channel(target, [("grpc.lb_policy_name", "round_robin")])
+    target = "ipv4:" + ",".join(url.partition("://")[2] for url in sys.argv[1:])
+    options = [("grpc.lb_policy_name", "round_robin")]
+    if authority := os.environ.get("ETCDCTL_CACERT"):
+        channel = grpc.secure_channel(
+            target, grpc.ssl_channel_credentials(pathlib.Path(authority).read_bytes()),
+            [*options, ("grpc.ssl_target_name_override", "localhost")])
+    else:
+        channel = grpc.insecure_channel(target, options)
     for line in sys.stdin:
         threading.Thread(target=answer, args=[channel, *line.split()], daemon=True).start()
 

@@ -1,5 +1,5 @@
 //! Makes calls with the crate etcd-client. bench/faults/callers.py describes the input and output.
-use etcd_client::{Client, WatchOptions};
+use etcd_client::{Certificate, Client, ConnectOptions, TlsOptions, WatchOptions};
 use std::{error::Error, time::Duration};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
@@ -43,7 +43,13 @@ async fn answer(client: Client, line: String) {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Outcome {
-    let client = Client::connect(std::env::args().skip(1).collect::<Vec<_>>(), None).await?;
+    let mut options = ConnectOptions::new();
+    if let Ok(path) = std::env::var("ETCDCTL_CACERT") {
+        let authority = Certificate::from_pem(std::fs::read(path)?);
+        options = options.with_tls(TlsOptions::new().ca_certificate(authority));
+    }
+    let endpoints: Vec<_> = std::env::args().skip(1).collect();
+    let client = Client::connect(endpoints, Some(options)).await?;
     let mut lines = BufReader::new(stdin()).lines();
     while let Some(line) = lines.next_line().await? {
         tokio::spawn(answer(client.clone(), line));
