@@ -2,25 +2,20 @@
 #include "cluster/members/act/join.h"
 
 #include <limits.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
-
-#include <linux/in6.h> /* after netinet/in.h */
 
 #include "api/fetch/url.h"
 #include "api/kube/object/timestamp.h"
-#include "api/srv/resolve.h"
 #include "api/tls/pem.h"
 #include "api/tls/pki.h"
 #include "base/files.h"
+#include "base/local_address.h"
 #include "cluster/host/act/call.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/execute.h"
 #include "cluster/host/act/service.h"
 #include "cluster/host/act/state_files.h"
 #include "cluster/keys/act/credentials.h"
-#include "controllers/client/interfaces.h"
 #include "node/kubelet/host/address.h"
 
 #define PATIENCE_MS 20000u /* how long to retry a server that is starting, or has no leader */
@@ -70,33 +65,26 @@ static const char *trust(struct arena *a, const struct host *host, const struct 
 }
 
 /* On a host with two network cards, the server may not be reached by the default route. The host
- * then takes the source address of the route to the server. */
+ * then takes its address for the route to the server. */
 static void choose_address(struct arena *a, struct join_call *call, const char *url)
 {
     struct fetch_url parts;
-    struct host_address server;
-    if (!fetch_url_parse(url, &parts) ||
-        !resolve_literal(parts.address.host, parts.address.port, &server)) {
+    struct ip server;
+    if (!fetch_url_parse(url, &parts) || !ip_parse(slice_str(parts.address.host), &server)) {
         return;
     }
-    struct sockaddr_storage own = {0};
-    socklen_t len = sizeof(own);
-    int fd = socket(server.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    /* Ask for a public IPv6 address, because a temporary one would expire. */
-    if (fd >= 0 && server.any.sa_family == AF_INET6) {
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &(int){IPV6_PREFER_SRC_PUBLIC},
-                         sizeof(int));
+    const struct local_route route = {.source = local_address_source(&server),
+                                      .ip_len = server.len};
+    if (route.source.len == 0) {
+        return;
     }
-    if (fd >= 0 && connect(fd, &server.any, server.len) == 0 &&
-        getsockname(fd, (struct sockaddr *)&own, &len) == 0) {
-        const struct ip ip = ip_of_socket_address((const struct sockaddr *)&own);
-        const char *address = ip_text(a, &ip);
-        if (!str_eq(address, host_address(a, ip.len != 4))) {
-            call->address = address;
-            call->moved = true;
-        }
+    const struct local_address *own =
+        ip_is_loopback(&server) ? NULL : local_address_choose(local_address_list(a), route);
+    const char *address = ip_text(a, own != NULL ? &own->subnet.ip : &route.source);
+    if (!str_eq(address, host_address(a, server.len != 4))) {
+        call->address = address;
+        call->moved = true;
     }
-    file_close(fd);
 }
 
 static const char *explain(struct arena *a, const struct join_token *token, struct api_reply reply)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/linked.h"
+#include "base/local_address.h"
 #include "base/string_list.h"
 #include "controllers/client/interfaces.h"
 #include "node/kubelet/host/files.h"
@@ -77,23 +78,44 @@ static const char *default_interface(struct arena *a)
     return link != NULL ? link->name : NULL;
 }
 
-/* `interface` may be NULL for any. */
-static const char *first_address(struct arena *a, const char *interface, bool ipv6)
+static const struct local_address *local_addresses(struct arena *a)
 {
+    struct local_address *first = NULL;
+    struct local_address **tail = &first;
     LINKED_EACH (address, addresses(a)) {
-        if (address->ipv6 == ipv6 && !address->is_unstable &&
-            (interface == NULL || str_eq(address->interface, interface))) {
-            return address->text;
-        }
+        LINKED_APPEND(own, a, tail);
+        *own = (struct local_address){NULL, address->subnet, address->interface,
+                                      address->link->flags, address->is_unstable};
     }
-    return NULL;
+    return first;
+}
+
+static const char *address_on(struct arena *a, const char *interface, bool ipv6)
+{
+    const struct local_address *own = local_address_choose(
+        local_addresses(a), (struct local_route){.link = interface, .ip_len = ipv6 ? 16 : 4});
+    return own != NULL && str_eq(own->link, interface) ? ip_text(a, &own->subnet.ip) : NULL;
+}
+
+/* A host without a candidate in either family takes a bridge's address, because its pods reach
+ * that, and not the loopback address. */
+static const char *best_address(struct arena *a, bool ipv6)
+{
+    const struct local_address *all = local_addresses(a);
+    struct local_route route = {.link = default_interface(a)};
+    bool is_offline = local_address_choose(all, route) == NULL;
+    route.ip_len = ipv6 ? 16 : 4;
+    const struct local_address *best = local_address_choose(all, route);
+    LINKED_EACH (own, is_offline ? all : NULL) {
+        route.link = own->link;
+        best = best != NULL ? best : local_address_choose(all, route);
+    }
+    return best != NULL ? ip_text(a, &best->subnet.ip) : NULL;
 }
 
 const char *host_address(struct arena *a, bool ipv6)
 {
-    const char *found = first_address(a, default_interface(a), ipv6);
-    found = found != NULL ? found : first_address(a, NULL, ipv6);
-    return found != NULL ? found : ipv6 ? "::1" : "127.0.0.1";
+    return str_or(best_address(a, ipv6), ipv6 ? "::1" : "127.0.0.1");
 }
 
 const char *host_address_after(struct arena *a, const char *address)
@@ -103,7 +125,7 @@ const char *host_address_after(struct arena *a, const char *address)
     if (interface == NULL || (holder != NULL && str_eq(holder, interface))) {
         return address;
     }
-    const char *found = first_address(a, interface, strchr(address, ':') != NULL);
+    const char *found = address_on(a, interface, strchr(address, ':') != NULL);
     return found != NULL ? found : address;
 }
 
@@ -159,12 +181,12 @@ bool host_is_outward(struct arena *a, const char *address)
 const char *host_address_beside(struct arena *a, const char *address)
 {
     const struct address *own = find_address(a, address);
-    return own != NULL ? first_address(a, own->interface, !own->ipv6) : NULL;
+    return own != NULL ? address_on(a, own->interface, !own->ipv6) : NULL;
 }
 
 bool host_is_connected(struct arena *a, bool ipv6)
 {
-    return first_address(a, NULL, ipv6) != NULL;
+    return best_address(a, ipv6) != NULL;
 }
 
 bool host_segment_of(struct arena *a, const char *address, struct cidr *out)

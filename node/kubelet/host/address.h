@@ -1,7 +1,6 @@
 /* address.h - this host's own IP address and link.
  *
- * What        Chosen from the interface of the default route. No name server is asked.
- *             A temporary or deprecated IPv6 address is never chosen.
+ * What        base/local_address.h chooses it for the default route. No name server is asked.
  * Callers     facts.c, report.c, the pod network, tools/pintle-kube.
  * Thread      the arena's owner.
  */

@@ -9,6 +9,7 @@
 #include "api/kube/object/names.h"
 #include "base/files.h"
 #include "base/linked.h"
+#include "base/local_address.h"
 #include "base/shell_word.h"
 #include "cluster/host/act/address.h"
 #include "cluster/host/act/service.h"
@@ -364,6 +365,27 @@ static struct join_call join_call_of(struct program *p, const char *name,
     };
 }
 
+/* A join takes the route to its server, but a founder can only guess where the others will be. */
+static void name_other_addresses(struct program *p, bool has_plan)
+{
+    const char *ranges = str_or(p->host.config.requested.service_ranges, "");
+    bool ipv6 = ranges[strcspn(ranges, ":,")] == ':';
+    const char *address = host_address(p->arena, ipv6);
+    const char *others =
+        local_address_others(p->arena, local_address_list(p->arena), ipv6 ? 16 : 4, address);
+    if (others[0] == '\0' || option_given(p->flags, OPT_ADVERTISE_ADDRESS) ||
+        option_given(p->flags, OPT_BIND_ADDRESS)) {
+        return;
+    }
+    if (has_plan) {
+        printf("If other hosts cannot reach %s, give --advertise-address. This host also has %s\n",
+               address, others);
+    } else {
+        log_info(p->log, "this host has several addresses; --advertise-address chooses one",
+                 F_STR("address", address), F_STR("others", others));
+    }
+}
+
 /* New settings may be what lets the server start. Otherwise they go out only after this host's own
  * changes have worked. */
 static void apply(struct program *p, struct up_work *work, const struct up_settings *settings)
@@ -476,6 +498,9 @@ static void run_up(struct program *p)
         return;
     }
     const struct findings *findings = check_plan(p, &facts, &plan);
+    if (plan.course == UP_FOUND) {
+        name_other_addresses(p, is_dry || by_service);
+    }
     if (is_dry || by_service) {
         print_plan(&facts, &plan, &settings, manifests != NULL);
         (void)fflush(stdout); /* the steps take a while */
