@@ -18,6 +18,7 @@ nav:
   - The store:
       - Set-up:
           - Set up a cluster: operations.md
+          - Addresses, DNS names and NAT: addresses.md
           - Set up by hand: by-hand.md
           - Helm chart: chart.md
           - Migrate from etcd: migrate.md

@@ -69,6 +69,7 @@ struct client_tls {
     const char *ca_file;              /* who signs servers' certificates; NULL: whom the system trusts */
     const char *cert_file, *key_file; /* ours; NULL: none */
     const char *server_name; /* that the certificate has to be for; NULL: the target's host */
+    const char *detour;      /* where to dial one server instead (detour.h); NULL: none */
     bool insecure_skip_verify;
     enum tls_version min, max;
     const char *ciphers; /* of TLS 1.2, from tls_ciphers (api/http/tls.h); NULL: the usual */

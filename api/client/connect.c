@@ -12,6 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "api/client/detour.h"
 #include "api/fetch/proxy.h"
 #include "api/srv/resolve.h"
 #include "base/clock.h"
@@ -205,7 +206,9 @@ enum err client_dial(struct client *c, const char *target, const struct client_o
         return err_set(ec, ERR_INVALID, "target of %zu bytes", n);
     }
     (void)snprintf(c->authority, sizeof(c->authority), "%s", s->is_unix ? "localhost" : rest);
+    const char *detour = detour_target(o->tls.detour, rest);
     e = s->is_unix                       ? dial_unix(rest, &c->fd, ec)
+        : detour != NULL                ? dial_tcp(detour, deadline_ms, &c->fd, ec)
         : o->proxy == CLIENT_PROXY_USED ? dial_by_proxy(rest, deadline_ms, &c->fd, ec)
                                         : dial_tcp(rest, deadline_ms, &c->fd, ec);
     if (e != OK && !s->is_unix && o->proxy == CLIENT_PROXY_OFFERED && (is_set("HTTPS_PROXY") || is_set("https_proxy"))) {

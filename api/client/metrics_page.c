@@ -1,6 +1,7 @@
 /* metrics_page.c - see metrics_page.h. */
 #include "api/client/metrics_page.h"
 
+#include "api/client/detour.h"
 #include "api/tls/curl.h"
 #include "base/assert.h"
 
@@ -53,7 +54,14 @@ CURLcode metrics_page_get(CURL *curl, const struct client_tls *tls, const char *
     (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_page);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
-    return curl_easy_perform(curl);
+    struct curl_slist detour = {.data = (char *)(uintptr_t)tls->detour};
+    if (detour_target(tls->detour, url) != NULL) {
+        (void)curl_easy_setopt(curl, CURLOPT_CONNECT_TO, &detour);
+        (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    }
+    CURLcode code = curl_easy_perform(curl);
+    (void)curl_easy_setopt(curl, CURLOPT_CONNECT_TO, NULL);
+    return code;
 }
 
 CURLcode metrics_page_get_once(const struct client_tls *tls, const char *url, const char *proxy,

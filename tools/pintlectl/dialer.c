@@ -67,8 +67,8 @@ struct dialer *dialer_create(const struct conn_options *o)
                         .states = xarena_calloc(a, o->n_endpoints, sizeof(*d->states)),
                         .n_users = 1};
     struct client_tls *tls = &d->options.tls;
-    const char **texts[] = {&tls->ca_file,     &tls->cert_file, &tls->key_file,
-                            &tls->server_name, &tls->ciphers,   &tls->crl_file};
+    const char **texts[] = {&tls->ca_file, &tls->cert_file, &tls->key_file, &tls->server_name,
+                            &tls->ciphers, &tls->crl_file,  &tls->detour};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         *texts[i] = *texts[i] != NULL ? str_copy(a, *texts[i]) : NULL;
     }

@@ -3,10 +3,13 @@
 
 #include <fcntl.h>
 
+#include "api/client/detour.h"
 #include "base/files.h"
 #include "base/linked.h"
+#include "base/local_address.h"
 #include "base/string_list.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "tools/lib/report/collect.h"
 #include "tools/lib/report/settings.h"
 #include "tools/pintle/state/record.h"
@@ -82,11 +85,25 @@ struct local_member local_member_find(struct arena *a, const char *const *settin
     const struct client_tls own = {.ca_file = value_of(&s, "trusted-ca-file"),
                                    .cert_file = value_of(&s, "cert-file"),
                                    .key_file = value_of(&s, "key-file")};
-    return (struct local_member){.endpoint = str_or(first_url(&s, "advertise-client-urls"),
-                                                    first_url(&s, "listen-client-urls")),
-                                 .metrics_url = first_url(&s, "listen-metrics-urls"),
-                                 .backups = value_of(&s, "snapshot-dir"),
-                                 .tls = state_dir != NULL ? root_tls(a, state_dir) : own};
+    struct local_member m = {.endpoint = first_url(&s, "advertise-client-urls"),
+                             .listen_url = first_url(&s, "listen-client-urls"),
+                             .metrics_url = first_url(&s, "listen-metrics-urls"),
+                             .backups = value_of(&s, "snapshot-dir"),
+                             .tls = state_dir != NULL ? root_tls(a, state_dir) : own};
+    m.endpoint = str_or(m.endpoint, m.listen_url);
+    m.tls.detour =
+        detour_between(a, str_or(m.endpoint, ""), str_or(value_of(&s, "listen-client-urls"), ""));
+    return m;
+}
+
+static void warn_if_moved(struct arena *a, const char *listen_url)
+{
+    const char *address = str_of_slice(a, url_split(slice_str(listen_url)).host.name);
+    if (local_address_is_missing(address)) {
+        advise("this host has moved, or is a copy of another one",
+               str_printf(a, "it lacks the address %s, at which its member listens", address),
+               "run `pintle up` here, which says what to do");
+    }
 }
 
 /* The client URLs of all members, with this host's first. Its own URL comes from the settings if
@@ -130,7 +147,10 @@ struct local_host local_host_find(struct arena *a)
             "give --endpoints, --cacert, --cert and --key, or run the command on another member");
     } else if (record.phase == PHASE_ADDED || record.phase == PHASE_MEMBER) {
         h.endpoints = endpoints_in(a, &record, h.member.endpoint);
+        const char *detour = h.member.tls.detour;
         h.member.tls = root_tls(a, dir);
+        h.member.tls.detour = detour;
+        warn_if_moved(a, str_or(h.member.listen_url, ""));
     }
     return h;
 }

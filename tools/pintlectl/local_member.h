@@ -15,10 +15,12 @@
 
 /* The texts are the arena's, and NULL if the settings lack them. */
 struct local_member {
-    const char *endpoint; /* its first advertised client URL, else the first that it listens at */
+    const char *endpoint;   /* its first advertised client URL, else the first that it listens at */
+    const char *listen_url; /* its first listener for clients */
     const char *metrics_url; /* its first listener for metrics alone */
     const char *backups;     /* the directory of its scheduled backups */
-    /* The client port's CA and certificate. With a state directory, the certificate is root's. */
+    /* The client port's CA and certificate. With a state directory, the certificate is root's.
+     * Its detour leads from `endpoint` to where the member listens. */
     struct client_tls tls;
 };
 

@@ -113,6 +113,7 @@ static const char *aim_at_local_member(struct ctl *ctl, const char *const *setti
         ctl->options.endpoints = string_list_with(ctl->arena, NULL, m.endpoint);
         ctl->options.n_endpoints = 1;
         tls->context = NULL; /* the files may change */
+        tls->detour = m.tls.detour;
         tls->ca_file = str_or(tls->ca_file, m.tls.ca_file);
         tls->cert_file = str_or(tls->cert_file, m.tls.cert_file);
         tls->key_file = str_or(tls->key_file, m.tls.key_file);

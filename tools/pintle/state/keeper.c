@@ -9,9 +9,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "api/srv/own_names.h"
 #include "api/tls/pki.h"
 #include "base/files.h"
 #include "base/linked.h"
+#include "base/local_address.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 #include "base/thread.h"
@@ -59,7 +61,8 @@ struct keeper {
     void *states[ARRAY_LEN(guards)]; /* owned */
     struct arena *round_arena;       /* owned; that of the last round, which holds `gauges` */
     const struct round_gauge *gauges;
-    bool has_keys; /* this process has written the TLS files, from the present CAs */
+    bool has_keys;   /* this process has written the TLS files, from the present CAs */
+    size_t n_former; /* of the record's former addresses, how many those files name */
     int64_t keys_looked_s, complained_s;
 };
 
@@ -89,6 +92,14 @@ static const char *const *hosts_of(struct arena *a, char *const *urls, const cha
 static void renew_if_due(struct keeper *k, struct arena *a)
 {
     const struct config *c = k->config;
+    /* Each round looks for the former addresses, because one may come late at a boot. */
+    const char *const *former = NULL;
+    STRINGS_EACH (address, k->record.former_addresses) {
+        former =
+            local_address_is_missing(*address) ? former : string_list_with(a, former, *address);
+    }
+    k->has_keys &= string_list_count(former) == k->n_former;
+    k->n_former = string_list_count(former);
     if (k->has_keys && llabs(pki_now_s() - k->keys_looked_s) < KEYS_LOOK_S) {
         return;
     }
@@ -101,6 +112,7 @@ static void renew_if_due(struct keeper *k, struct arena *a)
     const char *const *further =
         string_list_union(a, k->record.tls_sans, STRINGS("localhost", "127.0.0.1", "::1"));
     further = string_list_union(a, further, shared_names_of(a, shared_newest(k->record.shared)));
+    further = string_list_union(a, string_list_union(a, further, former), own_names_load(a));
     const struct member_names names = {c->name, hosts_of(a, c->advertise_client, further),
                                        hosts_of(a, c->advertise_peer, NULL)};
     struct err_ctx ec = {{0}};

@@ -32,6 +32,7 @@ static const struct field {
     {"setting", FIELD_LIST, AT(settings)},
     {"shared", FIELD_LIST, AT(shared)},
     {"tls-san", FIELD_LIST, AT(tls_sans)},
+    {"former-address", FIELD_LIST, AT(former_addresses)},
     {"revoked", FIELD_LIST, AT(revoked)},
     {"former-ca", FIELD_LIST, AT(cas.former)},
     {"client-ca", FIELD_PEM, AT(cas.client.certificate)},

@@ -93,6 +93,8 @@ struct host_record {
     const struct known_member *members;
     const char *const *revoked;  /* invited users that were deleted */
     const char *const *tls_sans; /* further names for the certificate of the client port */
+    /* Names and IP addresses that the member has advertised before, for that certificate too. */
+    const char *const *former_addresses;
     const char *const *settings; /* only in an invitation: "flag=value" */
     /* The newest note of the shared settings (shared.h). The cluster may not have it yet. */
     const char *const *shared;

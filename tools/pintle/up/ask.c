@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/param.h>
 
+#include "api/client/detour.h"
 #include "api/proto/insight.pb-c.h"
 #include "base/clock.h"
 #include "base/linked.h"
@@ -103,7 +104,8 @@ static void *ask_tcp(void *arg)
 {
     struct question *q = arg;
     struct client *client = NULL;
-    q->listens = client_connect(url_address(q->url), CONNECT_MS, &client, &q->why) == OK;
+    const char *address = str_or(detour_target(q->tls->detour, q->url), url_address(q->url));
+    q->listens = client_connect(address, CONNECT_MS, &client, &q->why) == OK;
     client_close(&client);
     return NULL;
 }
@@ -306,7 +308,8 @@ struct target ask_target(struct host *h, const char *const *urls)
                       s.problems);
         }
         if (is_late) {
-            host_fail(h, "no member with a quorum answers, so nothing was changed.%s", s.problems);
+            host_fail(h, "no member with a quorum answers, so nothing was changed.%s%s", s.problems,
+                      host_moved_advice(h));
         }
         (void)poll(NULL, 0, ASK_PAUSE_MS);
     }

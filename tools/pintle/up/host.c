@@ -139,6 +139,7 @@ void host_open(struct host *h)
     h->overrides = host_read_settings(h, h->overrides_file, &h->has_overrides);
     find_data_dir(h);
     host_export_bucket_keys(h);
+    host_aim_at_member(h);
 }
 
 void host_lock(struct host *h)
@@ -272,8 +273,10 @@ struct host_record host_read_invitation(struct host *h, const char *path)
 
 void host_use_cas(struct host *h, struct authorities cas)
 {
+    const char *detour = h->tls.detour;
     h->cas = cas;
     host_check(h, keys_issue_root(h->arena, &cas, &h->tls, &h->ec));
+    h->tls.detour = detour;
 }
 
 void host_choose_cas(struct host *h, const struct host_record *invitation)
@@ -321,6 +324,7 @@ void host_write_state(struct host *h)
     host_check(h, host_record_load(a, h->state_dir, &old, &h->ec));
     h->record.cas = h->cas;
     h->record.shared = h->shared;
+    h->record.former_addresses = host_former_addresses(h, &old);
     /* A removed host that gets keys again must not erase them if this command is interrupted. */
     h->record.phase = h->record.phase == PHASE_REMOVED ? PHASE_PENDING : h->record.phase;
     if (flag(&h->flags, OPT_TLS_SAN)->changed) {

@@ -204,9 +204,26 @@ void host_check_joining_quota(struct host *h, const struct target *cluster);
 
 /* --- address.c --- */
 
-/* This host's address on its route to `url`, or with NULL on its default route. */
+/* This host's best address for the route to `url`, or with NULL for its default route. If it has no
+ * candidate (base/local_address.h), that is "" on a host with such a route, and else loopback. */
 const char *host_find_address(struct host *h, const char *url);
 const char *host_find_name(struct host *h);
+/* The address to advertise, and that to listen at. A host keeps its saved ones unless a flag says
+ * otherwise. `found` is NULL except in a join, where it replaces a saved address that is gone. */
+void host_choose_addresses(struct host *h, const char *found, const char *out[2]);
+/* Fail if the host has moved or is a copy of a running member, or if a new name does not lead here. */
+void host_check_address(struct host *h);
+/* Fail if the member `self` answers from another host, or from another directory of this one. A copy
+ * of a member's disk looks like that member after a move. */
+void host_refuse_copy(struct host *h, uint64_t cluster_id, const struct known_member *self);
+/* What to add to an error about a missing quorum if this host has moved, or "". */
+const char *host_moved_advice(struct host *h);
+/* Print what the operator should know of an address that is new or will expire. */
+void host_print_address(struct host *h);
+/* Make all calls to the member's advertised URL go to where it listens with h->settings. */
+void host_aim_at_member(struct host *h);
+/* The addresses that the member has had according to `old`, and that its certificate keeps. */
+const char *const *host_former_addresses(struct host *h, const struct host_record *old);
 
 /* --- cas.c --- */
 

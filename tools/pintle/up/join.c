@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/ip.h"
 #include "base/linked.h"
+#include "base/local_address.h"
 #include "base/string_list.h"
 #include "base/url.h"
 #include "tools/pintle/own_address.h"
@@ -62,7 +63,7 @@ static const char *choose_address(struct host *h, const struct target *target)
         const char *address = str_of_slice(h->arena, url.host.name);
         struct ip ip;
         if (slice_eq(url.host.port, slice_str(port)) && ip_parse(url.host.name, &ip) &&
-            !ip_is_loopback(&ip) && str_eq(host_find_address(h, m->peer_url), address) &&
+            !ip_is_loopback(&ip) && !local_address_is_missing(address) &&
             own_address_bind_error(address, port) == 0) {
             return address;
         }
@@ -215,8 +216,8 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
     j->plan = make_plan(h, j, facts);
     refuse_unless_allowed(h, j);
     if (j->plan.verdict == JOIN_STAY && h->saved != NULL) {
-        /* A host that is a member already keeps its saved settings. */
-        host_choose_settings(h, NULL, address);
+        /* A host that is a member already keeps its saved settings, and its address. */
+        host_choose_settings(h, NULL, NULL);
     }
     host_set_name(h, j->plan.name);
     host_check_settings(h);
@@ -396,6 +397,7 @@ void up_join_run(struct host *h)
     host_choose_cas(h, &j.invitation);
     j.data = host_read_data(h);
     if (is_needed_for_quorum(h, &j)) {
+        host_check_address(h);
         printf("This host is a member of that cluster already, which has no quorum. So it only "
                "starts, with its data and its former choices.\n");
         host_start(h, "");

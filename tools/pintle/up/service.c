@@ -276,6 +276,7 @@ void host_start(struct host *h, const char *next_steps)
     }
     swap_close(&h->swap);
     h->has_stopped_service = false;
+    host_aim_at_member(h);
     host_print_choices(h);
     if (!h->is_service) {
         host_forget_restore(h);

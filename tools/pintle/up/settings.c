@@ -142,11 +142,6 @@ static const char *port_in(struct host *h, const struct flag_key *key)
     return str_of_slice(h->arena, url_split(slice_str(host_url(h, key))).host.port);
 }
 
-static bool is_ip(const char *text)
-{
-    return ip_parse(slice_str(text), &(struct ip){0});
-}
-
 static bool is_name(const char *text, size_t len_max)
 {
     size_t len = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
@@ -194,21 +189,9 @@ static void choose_url(struct host *h, const struct flag_key *port_flag,
 
 static void choose_urls(struct host *h, const char *found)
 {
-    const char *kept = h->saved != NULL ? host_in(h, OPT_INITIAL_ADVERTISE_PEER_URLS) : "";
-    const char *address = kept;
-    if (flag(&h->flags, OPT_ADDRESS)->changed) {
-        address = str_lower(h->arena, flag_text(&h->flags, OPT_ADDRESS));
-    } else if (kept[0] == '\0') {
-        address = found != NULL ? found : host_find_address(h, NULL);
-    }
-    check_address(h, OPT_ADDRESS, address);
-    const char *listening = is_ip(address) ? address : "0.0.0.0";
-    if (flag(&h->flags, OPT_LISTEN_ADDRESS)->changed) {
-        listening = flag_text(&h->flags, OPT_LISTEN_ADDRESS);
-    } else if (str_eq(address, kept)) {
-        listening = host_in(h, OPT_LISTEN_PEER_URLS);
-    }
-    const char *const addresses[2] = {address, listening};
+    const char *addresses[2];
+    host_choose_addresses(h, found, addresses);
+    check_address(h, OPT_ADDRESS, addresses[0]);
     choose_url(h, OPT_CLIENT_PORT, OPT_ADVERTISE_CLIENT_URLS, OPT_LISTEN_CLIENT_URLS, addresses);
     choose_url(h, OPT_PEER_PORT, OPT_INITIAL_ADVERTISE_PEER_URLS, OPT_LISTEN_PEER_URLS, addresses);
 }
@@ -401,6 +384,7 @@ void host_check_settings(struct host *h)
     if (str_eq(host_url(h, OPT_LISTEN_CLIENT_URLS), host_url(h, OPT_LISTEN_PEER_URLS))) {
         host_fail(h, "clients and peers need different ports; see --client-port and --peer-port");
     }
+    host_check_address(h);
     check_listener(h, OPT_LISTEN_CLIENT_URLS);
     check_listener(h, OPT_LISTEN_PEER_URLS);
     if (h->is_service) { /* this tries the listeners too, but has less advice about them */
@@ -414,6 +398,7 @@ bool host_has_changes(struct host *h)
     struct host_record next = h->record;
     next.cas = h->cas;
     next.shared = h->shared;
+    next.former_addresses = host_former_addresses(h, &h->record);
     if (flag(&h->flags, OPT_TLS_SAN)->changed) {
         next.tls_sans = flag(&h->flags, OPT_TLS_SAN)->list;
     }
@@ -461,4 +446,5 @@ void host_print_choices(struct host *h)
     STRINGS_EACH (name, shared_names_of(h->arena, shared_newest(h->record.shared))) {
         print_choice(h, SHARED_NAMES, *name);
     }
+    host_print_address(h);
 }

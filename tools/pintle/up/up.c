@@ -1,7 +1,5 @@
 /* up.c - `pintle up` without --join: found a cluster, or start a member with what has changed. */
-#include "base/url.h"
 #include "recovery/backup/archive.h"
-#include "tools/pintle/own_address.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
 #include "tools/pintle/up/draft.h"
@@ -102,19 +100,7 @@ void host_announce_address(struct host *h, const struct target *cluster, uint64_
                   "the new ones if it has moved.",
                   self->peer_url);
     }
-    /* A host with a copy of a member's disk looks like that member after a move. So refuse if the
-     * member still answers at its listed URL, unless that may be this host's own running
-     * service. */
-    const Etcdserverpb__StatusResponse *status =
-        self->client_url[0] != '\0' ? ask_each(h, STRINGS(self->client_url))->status : NULL;
-    const char *listed = str_of_slice(h->arena, url_split(slice_str(self->client_url)).host.name);
-    if (status != NULL && status->header->member_id == member_id &&
-        (h->swap.lock != NULL || own_address_bind_error(listed, "0") != 0)) {
-        host_fail(h,
-                  "the member of this data still runs at %s. Stop it first. If this host is a copy "
-                  "of it, empty its data and state directories, and join it.",
-                  self->client_url);
-    }
+    host_refuse_copy(h, cluster->cluster_id, self);
     host_check(
         h, err_wrap(&h->ec,
                     ask_call(h, cluster->url, "Cluster/MemberUpdate", &request.base, NULL, NULL),
