@@ -5,95 +5,13 @@
 #include <math.h>
 
 #include "base/shell_word.h"
-#include "base/size.h"
 #include "base/string_list.h"
 #include "base/text.h"
 #include "base/timestamp.h"
 #include "base/url.h"
+#include "recovery/diagnosis/alarms.h"
 
-#define QUOTA_WARNING 0.8
-#define LAG_MAX 5000             /* entries */
-#define HISTORY_QUOTA_SHARE 0.25 /* no compaction is needed below this share of the quota */
-#define USUAL_QUOTA_BYTES 0x1p31 /* stands in where there is no quota */
-#define COMPACTION_AGE_MAX_S 86400
-#define SAVED_BYTES_MIN 65536 /* if compression saves less, a plain member is no fault */
-#define DEFRAG "defrag --cluster --command-timeout 1h"
-
-struct judge {
-    struct arena *arena;
-    const struct store_view *view;
-    const struct member_view *member; /* the member that new findings are about; may be NULL */
-    struct store_finding *first;
-};
-
-/* These need a `struct judge *j` in scope. The arguments of FAULT and UNCHECKED are the fields of a
- * finding, and its commands come last. */
-#define TEXT(...) str_printf(j->arena, __VA_ARGS__)
-#define ESCAPED(text) store_view_text(j->arena, text)
-#define FAULT(kind, ...) report(j, (struct store_finding){kind, __VA_ARGS__, .member = j->member})
-#define UNCHECKED(kind, ...) FAULT(kind, STORE_UNCHECKED, __VA_ARGS__)
-#define SERVICE(verb) TEXT("sudo systemctl %s %s", verb, unit(j))
-#define SETTING(line) TEXT("echo %s | sudo tee -a /etc/default/%s", line, unit(j))
-#define JOURNAL(flags) TEXT("sudo journalctl -u %s %s", unit(j), flags)
-
-static void report(struct judge *j, struct store_finding finding)
-{
-    struct store_finding **link = &j->first;
-    while (*link != NULL && (*link)->level <= finding.level) {
-        link = &(*link)->next;
-    }
-    finding.commands = string_list_concat(j->arena, finding.commands, NULL);
-    finding.next = *link;
-    *link = memcpy(xarena_alloc(j->arena, sizeof(finding)), &finding, sizeof(finding));
-}
-
-/* The name of the member's systemd unit. A member that is down cannot say whether it is etcd or
- * Pintle, so it is assumed to be the same as another member. */
-static const char *unit(const struct judge *j)
-{
-    const struct metric_facts *metrics = j->member != NULL ? j->member->metrics : NULL;
-    EACH_MEMBER (m, j->view) {
-        metrics = metrics != NULL ? metrics : m->metrics;
-    }
-    return metrics == NULL || metrics->is_pintle ? "pintle" : "etcd";
-}
-
-/* Whether `pintle up` has set up the cluster. Its members renew their own certificates, so any
- * member's metrics can show that. */
-static bool is_made_by_up(const struct judge *j)
-{
-    bool renews = j->view->facts->is_on_host;
-    EACH_MEMBER (m, j->view) {
-        renews |= m->metrics != NULL && m->metrics->renews_certificates > 0;
-    }
-    return renews;
-}
-
-/* The command that joins the host on which it runs to this cluster, with an invitation from the
- * best informed member. */
-static const char *join(struct judge *j)
-{
-    const struct member_view *best_informed = j->view->best_informed;
-    const char *host =
-        best_informed != NULL
-            ? str_of_slice(j->arena, url_split(slice_str(best_informed->address)).host.name)
-            : "MEMBER";
-    return TEXT("ssh %s sudo pintle invite | sudo pintle up --join -", shell_word(j->arena, host));
-}
-
-/* A command line of pintlectl. It addresses the best informed member, because the endpoints that
- * the user gave may be dead, or belong to another cluster that the command would harm. */
-static const char *ctl(struct judge *j, const char *words)
-{
-    const struct store_facts *facts = j->view->facts;
-    if (facts->endpoint_form == FORM_DEFAULT || j->view->best_informed == NULL) {
-        return TEXT("%s %s", facts->command, words);
-    }
-    const char *address = shell_word(j->arena, j->view->best_informed->address);
-    return facts->endpoint_form == FORM_FLAG
-               ? TEXT("%s --endpoints %s %s", facts->command, address, words)
-               : TEXT("env ETCDCTL_ENDPOINTS=%s %s %s", address, facts->command, words);
-}
+#define LAG_MAX 5000 /* entries */
 
 /* Whether a member reports that a restore has replaced the cluster that is shown. */
 static bool is_replaced(const struct judge *j)
@@ -114,7 +32,7 @@ static bool is_replaced(const struct judge *j)
 static void report_stray(struct judge *j, const char *name, bool admits, const char *other_fix)
 {
     const char *title = TEXT("%s belongs to another cluster", name);
-    if (is_made_by_up(j) && j->member != NULL && j->member->reach == REACH_UP) {
+    if (judge_is_made_by_up(j) && j->member != NULL && j->member->reach == REACH_UP) {
         /* The member answers as a member of the cluster that is shown, so it is the peers that
          * contact it which are of another cluster. The usual fix would join it to its own
          * cluster. */
@@ -126,11 +44,11 @@ static void report_stray(struct judge *j, const char *name, bool admits, const c
     if (is_replaced(j)) {
         return; /* no host can join this cluster, and the fault "replaced" has the fix */
     }
-    if (is_made_by_up(j) && (admits || j->member != NULL)) {
+    if (judge_is_made_by_up(j) && (admits || j->member != NULL)) {
         FAULT("other-cluster", STORE_BAD, title, "",
               "If it holds a restore that you want to keep, join the other hosts to it. Otherwise "
               "run this on its host, and add --discard if it asks for that:",
-              STRINGS(join(j)));
+              STRINGS(judge_join(j)));
         return;
     }
     if (!admits) {
@@ -157,8 +75,9 @@ static void report_former(struct judge *j, const struct endpoint_facts *e)
             : "It belongs to another cluster, so clients may be reaching old data.",
         TEXT("If the address has a new use, `%s` stops the asking. Otherwise stop that member, or "
              "join it to this cluster. To join it, run on its host:",
-             ctl(j, TEXT("role delete %s", shell_word(j->arena, TEXT("pintle/gone/%s", url))))),
-        STRINGS(join(j)));
+             judge_ctl(j,
+                       TEXT("role delete %s", shell_word(j->arena, TEXT("pintle/gone/%s", url))))),
+        STRINGS(judge_join(j)));
 }
 
 /* Checks an endpoint that the member list does not have as any member's client URL. */
@@ -182,130 +101,16 @@ static void check_endpoint(struct judge *j, const struct endpoint_facts *e)
     }
 }
 
-/* What keeps the store of `m` from filling again. `m` may be NULL, and its metrics unknown. */
-static const char *history_advice(struct judge *j, const struct member_view *m)
-{
-    const struct metric_facts *x = m != NULL ? m->metrics : NULL;
-    if (x != NULL && x->compacts_near_quota > 0) {
-        return "History is already compacted early, down to five minutes.";
-    }
-    if (x != NULL && x->compacts_near_quota == 0 && is_made_by_up(j)) {
-        return "If old revisions fill it, run `sudo pintle up --auto-compaction-retention auto` on "
-               "each host, which compacts them in time.";
-    }
-    return "If old revisions fill it, give each member a short --auto-compaction-retention.";
-}
-
-/* Reports the quota's alarm. Discarding history (`commands`) cures nothing if the member that has
- * raised the alarm is gone, or only has a smaller quota than another one. */
-static void report_quota_alarm(struct judge *j, uint64_t id, const char *fix,
-                               const char *const *commands)
-{
-    const struct member_view *full = NULL;
-    double largest_bytes = 0;
-    EACH_MEMBER (m, j->view) {
-        full = m->id == id ? m : full;
-        largest_bytes = fmax(largest_bytes, m->quota_bytes);
-    }
-    const char *const *disarm = STRINGS(ctl(j, "alarm disarm"));
-    const char *title = "the store has reached its quota";
-    if (full != NULL) {
-        title = TEXT("%s has reached its quota%s", full->name,
-                     full->quota_bytes > 0 ? TEXT(" of %s", SIZE_TEXT((int64_t)full->quota_bytes))
-                                           : "");
-    } else if (id != 0 && j->view->facts->n_members > 0) {
-        title = TEXT("the removed member %" PRIx64 " had reached its quota", id);
-        fix = "Its alarm has stayed, so run:";
-        commands = disarm;
-    }
-    if (full != NULL && full->quota_bytes > 0 && full->quota_bytes < largest_bytes) {
-        fix = TEXT("Another member has a quota of %.0f bytes. Give %s the same%s, and then run:",
-                   largest_bytes, full->name,
-                   is_made_by_up(j) ? " with `sudo pintle up --quota-backend-bytes`"
-                                    : " with --quota-backend-bytes");
-        commands = disarm;
-    }
-    FAULT("quota-reached", STORE_BAD, TEXT("Alarm NOSPACE: %s", title), "Puts fail.", fix,
-          commands);
-}
-
-/* `status` is that of the leader, or else of the most up-to-date member, because one that lags may
- * still list an alarm that has ended. */
-static void check_alarms(struct judge *j, const struct status_facts *status)
-{
-    const char *corrupt = "the members";
-    const struct member_view *fullest = NULL;
-    double share = QUOTA_WARNING;
-    EACH_MEMBER (m, j->view) {
-        corrupt = m->id == status->corrupt_id ? m->name : corrupt;
-        if (m->status != NULL && m->quota_bytes > 0 &&
-            (double)m->status->size_bytes > share * m->quota_bytes) {
-            share = (double)m->status->size_bytes / m->quota_bytes;
-            fullest = m;
-        }
-    }
-    if (status->has_corrupt_alarm) {
-        FAULT("corrupt", STORE_BAD, TEXT("Alarm CORRUPT: the data of %s differs", corrupt),
-              "Writes fail.",
-              "Find out whose data is right (\"Divergence\" in docs/self-healing.md), and replace "
-              "the other members. Disarm the alarm only when the first command shows one hash:",
-              STRINGS(ctl(j, "endpoint hashkv --cluster"), ctl(j, "alarm disarm")));
-    }
-    if (status->has_disks_alarm) {
-        FAULT("disks-full", STORE_BAD, "Alarm NOSPACE: too many disks are full", "Puts fail.",
-              "Free space on the disks of the members. The alarm then clears itself.");
-    }
-    const char *fix =
-        TEXT("Raise --quota-backend-bytes, or delete keys that you do not need (see `pintlectl "
-             "usage`). %s These commands discard all old revisions, so first save a snapshot:",
-             history_advice(j, fullest != NULL ? fullest : j->view->leader));
-    const char *compaction =
-        ctl(j, TEXT("compaction --physical --command-timeout 10m %" PRId64, status->revision));
-    if (status->has_quota_alarm) {
-        report_quota_alarm(j, status->quota_id, fix,
-                           STRINGS(compaction, ctl(j, DEFRAG), ctl(j, "alarm disarm")));
-    } else if (fullest != NULL) {
-        FAULT("quota-near", STORE_WARN,
-              TEXT("%s has used %.0f%% of its quota", fullest->name, 100 * share),
-              "At the quota, puts fail.", fix, STRINGS(compaction, ctl(j, DEFRAG)));
-    }
-}
-
-/* Reports a store that grows without compaction. Clients such as Kubernetes compact by themselves,
- * so it is no fault in itself that auto-compaction is off. Each revision has stored at least one
- * version of a key. So with twice as many revisions as keys, at least half of the versions are
- * old. */
-static void check_compaction(struct judge *j, const struct member_view *leader)
-{
-    const struct metric_facts *x = leader->metrics;
-    double quota_bytes = leader->quota_bytes > 0 ? leader->quota_bytes : USUAL_QUOTA_BYTES;
-    double n_revisions = (double)leader->status->revision - fmax(x->compact_revision, 0);
-    double age_s = (double)j->view->facts->wall_s - fmax(x->compacted_s, x->started_s);
-    bool is_overdue = age_s > COMPACTION_AGE_MAX_S; /* false if the age is unknown, and so NAN */
-    bool compacts = x->auto_compacts > 0 || (x->compact_revision > 0 && !is_overdue);
-    if (!compacts && n_revisions > 2 * x->n_keys &&
-        x->used_bytes > HISTORY_QUOTA_SHARE * quota_bytes) {
-        bool tells_setting = !isnan(x->auto_compacts);
-        FAULT("no-compaction", STORE_WARN, "The store grows without compaction",
-              TEXT("It keeps %.0f revisions of %.0f keys.%s", n_revisions, x->n_keys,
-                   tells_setting ? "" : " This fault stays until the next compaction."),
-              "Limit the age of the history. While all members are up, run on one after the other:",
-              is_made_by_up(j)
-                  ? STRINGS("sudo pintle up --auto-compaction-retention auto")
-                  : STRINGS(SETTING("ETCD_AUTO_COMPACTION_RETENTION=8h"), SERVICE("restart")));
-    }
-}
-
 /* Reports a member that was added but has never started. It may hold restored data, so the fix does
  * not ask for an empty data directory. */
 static void report_unstarted(struct judge *j, const struct member_view *m, enum store_level level)
 {
     const char *removal =
-        j->view->leader != NULL ? ctl(j, TEXT("member remove %" PRIx64, m->id)) : NULL;
+        j->view->leader != NULL ? judge_ctl(j, TEXT("member remove %" PRIx64, m->id)) : NULL;
     const char *fix = "Start it with all members in its ETCD_INITIAL_CLUSTER. If it has formed a "
                       "cluster of its own, first move its data directory aside.";
-    if (is_made_by_up(j)) {
-        fix = TEXT("Finish its join, with `%s` on its host.", join(j));
+    if (judge_is_made_by_up(j)) {
+        fix = TEXT("Finish its join, with `%s` on its host.", judge_join(j));
     }
     FAULT("never-joined", level, TEXT("%s has never started as a member of this cluster", m->name),
           TEXT("Its peer URL is %s.%s", m->peer_url,
@@ -316,7 +121,7 @@ static void report_unstarted(struct judge *j, const struct member_view *m, enum 
 /* A replacement needs a quorum. Without a leader, `m` may also be known only by its endpoint. */
 static const char *reach_advice(struct judge *j, const struct member_view *m)
 {
-    if (!is_made_by_up(j)) {
+    if (!judge_is_made_by_up(j)) {
         return "Check its host, the network, and your --cacert, --cert and --key.";
     }
     if (!j->view->is_led) {
@@ -324,7 +129,7 @@ static const char *reach_advice(struct judge *j, const struct member_view *m)
     }
     return TEXT("Check its host and the network. If the host is lost, run `%s --replace --name %s` "
                 "on a new one.",
-                join(j), shell_word(j->arena, m->name));
+                judge_join(j), shell_word(j->arena, m->name));
 }
 
 static void check_reach(struct judge *j, const struct member_view *m)
@@ -363,8 +168,8 @@ static void check_reach(struct judge *j, const struct member_view *m)
         FAULT("wrong-address", STORE_WARN,
               TEXT("Another member answers at the address of %s", m->name), m->address,
               TEXT("Correct its %s, or add its address to --endpoints.",
-                   is_made_by_up(j) ? "address with `pintle up --address`"
-                                    : "--advertise-client-urls"));
+                   judge_is_made_by_up(j) ? "address with `pintle up --address`"
+                                          : "--advertise-client-urls"));
     } else if (m->reach != REACH_UP) {
         UNCHECKED("status", TEXT("%s does not tell its role, alarms and repairs", m->name), error,
                   m->is_learner
@@ -413,7 +218,7 @@ static void check_health(struct judge *j, const struct member_view *m)
             TEXT("%s has no room to delete all its keys at once, so its locks stay held.", m->name),
             "Free disk space, or raise the memory limit. Or delete its keys in parts, and "
             "compact after each. The log says what is lacking, and this lists the keys:",
-            STRINGS(ctl(j, TEXT("lease timetolive --keys %s", lease))));
+            STRINGS(judge_ctl(j, TEXT("lease timetolive --keys %s", lease))));
     }
 }
 
@@ -447,7 +252,7 @@ static void check_clients(struct judge *j, const struct member_view *m)
                   TEXT("It is connected to %s, and cannot connect again after %s.", m->name,
                        time_text(j, c->until_s)),
                   TEXT("Give it a new certificate%s, and let it reconnect.",
-                       is_made_by_up(j) ? " from `sudo pintle invite --user`" : ""));
+                       judge_is_made_by_up(j) ? " from `sudo pintle invite --user`" : ""));
         }
     }
 }
@@ -464,9 +269,9 @@ static void check_reported(struct judge *j, const struct member_view *m)
             same = same->next;
         }
         if (same == NULL) {
-            report(j, (struct store_finding){ESCAPED(f->kind),
-                                             f->is_critical ? STORE_BAD : STORE_WARN, title, "",
-                                             ESCAPED(f->fix), .member = f->is_critical ? m : NULL});
+            judge_report(j, (struct store_finding){
+                                ESCAPED(f->kind), f->is_critical ? STORE_BAD : STORE_WARN, title,
+                                "", ESCAPED(f->fix), .member = f->is_critical ? m : NULL});
         }
     }
 }
@@ -482,12 +287,13 @@ static void check_certificates(struct judge *j, const struct member_view *m)
                   TEXT("%s is valid until %s.",
                        c->file[0] != '\0' ? ESCAPED(c->file) : "Its --cert-file",
                        time_text(j, c->until_s)),
-                  is_made_by_up(j)
+                  judge_is_made_by_up(j)
                       ? "The member should have renewed it. Correct what its log names, or else "
                         "its clock. A start issues new certificates, so run on its host:"
                       : "Replace the file on its host (\"Certificate rotation\" in "
                         "docs/by-hand.md).",
-                  is_made_by_up(j) ? STRINGS(JOURNAL("-g certificate"), SERVICE("restart")) : NULL);
+                  judge_is_made_by_up(j) ? STRINGS(JOURNAL("-g certificate"), SERVICE("restart"))
+                                         : NULL);
         }
     }
     /* A member that exports no certificate gauge may have no certificates, or may be etcd, which
@@ -497,34 +303,6 @@ static void check_certificates(struct judge *j, const struct member_view *m)
         UNCHECKED("certificates",
                   TEXT("%s does not tell when its CAs and peer files expire", m->name), "",
                   "Check them on its host.");
-    }
-}
-
-/* Reports a member whose store is plain while another member's is compressed. The stores' sizes
- * decide and not the flag, because a member that was given the flag later keeps its older values
- * plain. The other member must report real savings, since its store may also be smaller just
- * because it has committed less. */
-static void check_compression(struct judge *j, const struct member_view *m)
-{
-    const struct metric_facts *own = m->metrics;
-    EACH_MEMBER (other, j->view) {
-        double used = other->metrics != NULL ? other->metrics->used_bytes : NAN;
-        double saved = other->metrics != NULL ? other->metrics->plain_bytes - used : NAN;
-        if (saved >= fmax(SAVED_BYTES_MIN, used / 4) && own->used_bytes > used + saved / 2 &&
-            fmax(own->plain_bytes - own->used_bytes, 0) < saved / 2) {
-            FAULT("uncompressed", STORE_WARN,
-                  TEXT("%s has a plain store among compressed ones", m->name),
-                  TEXT("It will reach its quota long before %s, and then stop all writes.",
-                       other->name),
-                  isnan(own->plain_bytes) ? "Upgrade it to Pintle 0.7 or later. While all members "
-                                            "are up, run on its host:"
-                                          : "While all members are up, run on its host:",
-                  is_made_by_up(j)
-                      ? STRINGS("sudo pintle up --compress-values", ctl(j, DEFRAG))
-                      : STRINGS("echo ETCD_COMPRESS_VALUES=true | sudo tee -a /etc/default/pintle",
-                                "sudo systemctl restart pintle", ctl(j, DEFRAG)));
-            return;
-        }
     }
 }
 
@@ -548,7 +326,7 @@ static struct backup_means backup_means_of(struct judge *j, const struct member_
                                      TEXT("%s logs %s | grep backup", kubectl, pod),
                                      TEXT("%s delete pod %s", kubectl, pod)};
     }
-    bool by_up = is_made_by_up(j);
+    bool by_up = judge_is_made_by_up(j);
     return (struct backup_means){
         by_up ? "to another disk with `sudo pintle up --snapshot-dir DIR`"
               : "to another disk with ETCD_SNAPSHOT_DIR in /etc/default/pintle and a restart",
@@ -667,9 +445,10 @@ static void report_leaderless(struct judge *j)
         }
     }
     const char *last_resort =
-        is_made_by_up(j) ? "run `sudo pintle recover` on a survivor, which first prints a plan"
-                         : "stop a survivor, and run `sudo pintleutl recover /var/lib/pintle` "
-                           "there (\"Recover a lost quorum\" in docs/by-hand.md)";
+        judge_is_made_by_up(j)
+            ? "run `sudo pintle recover` on a survivor, which first prints a plan"
+            : "stop a survivor, and run `sudo pintleutl recover /var/lib/pintle` "
+              "there (\"Recover a lost quorum\" in docs/by-hand.md)";
     FAULT("no-leader", STORE_BAD, "The cluster has no leader",
           TEXT("Writes and linearizable reads fail until one is elected.%s",
                absent != NULL ? TEXT(" It waits for %s.", str_join(j->arena, absent, ", ")) : ""),
@@ -685,10 +464,10 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
         report_leaderless(j);
     }
     if (view->best_informed != NULL) {
-        check_alarms(j, view->best_informed->status);
+        alarms_check(j, view->best_informed->status);
     }
     if (view->leader != NULL && view->leader->metrics != NULL) {
-        check_compaction(j, view->leader);
+        alarms_check_compaction(j, view->leader);
     }
     EACH_MEMBER (m, view) {
         j->member = NULL; /* a client's fault says nothing of the member's health */
@@ -699,7 +478,7 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
         if (m->metrics != NULL) {
             check_reported(j, m);
             check_certificates(j, m);
-            check_compression(j, m);
+            alarms_check_compression(j, m);
             check_backups(j, m);
         }
     }

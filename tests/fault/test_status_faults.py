@@ -67,7 +67,7 @@ class Case(status_rig.Case):
 
 class Short(Case):
     def test_each_fault_has_a_test_and_a_row_in_the_manual(self):
-        rules = (ROOT / "recovery/diagnosis/rules.c").read_text()
+        rules = "".join(path.read_text() for path in ROOT.glob("recovery/diagnosis/*.c"))
         kinds = set(re.findall(r'\bFAULT\(\s*"([^"]+)"', rules))
         self.assertEqual(kinds, CAUSED)
         page = (ROOT / "docs/troubleshooting.md").read_text()
