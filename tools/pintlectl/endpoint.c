@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/log.h"
 #include "base/quote.h"
+#include "base/string_list.h"
 #include "base/text.h"
 #include "tools/cli/table.h"
 #include "tools/cli/text.h"
@@ -19,6 +21,8 @@
 #define STATUS_COLUMNS 16u
 #define HASH_COLUMNS 3u
 #define HEALTH_COLUMNS 4u
+#define FIRST_TRY_NS UINT64_C(1000000000)
+#define CONNECT_NS UINT64_C(5000000000) /* the default of --command-timeout; a longer --dial-timeout counts instead */
 
 static struct endpoint_list list_endpoints(struct ctl *ctl, bool is_linearizable)
 {
@@ -76,6 +80,42 @@ struct endpoint_list endpoints_of(struct ctl *ctl)
 struct endpoint_list endpoints_without_quorum(struct ctl *ctl)
 {
     return list_endpoints(ctl, false);
+}
+
+struct endpoint_list endpoints_reachable_first(struct ctl *ctl, struct endpoint_list e)
+{
+    const char *const *groups[2] = {NULL, NULL};
+    for (size_t i = 0; i < e.n; i++) {
+        struct conn_options o = ctl_options_for(ctl, &e.texts[i]);
+        o.user = NULL;
+        o.connects_once = true;
+        struct conn *c = NULL;
+        struct client *client = NULL;
+        struct failure f;
+        bool is_late = e.n > 1 && !(conn_open(&o, &c, &f) && conn_client(c, now_ns() + FIRST_TRY_NS, &client, &f));
+        groups[is_late] = string_list_with(ctl->arena, groups[is_late], e.texts[i]);
+        conn_close(&c);
+    }
+    e.texts = string_list_concat(ctl->arena, groups[0], groups[1]);
+    return e;
+}
+
+bool endpoint_open(struct ctl *ctl, struct endpoint_list e, size_t i, struct conn **out, struct failure *f)
+{
+    struct conn_options o = ctl_options_for(ctl, &e.texts[i]);
+    if (e.n == 1) {
+        *out = ctl_open(&o);
+        return true;
+    }
+    if (!conn_open(&o, out, f)) {
+        if (str_starts(f->text, "etcdserver: authentication failed")) {
+            ctl_fail_with(EXIT_BAD_CONNECTION, f);
+        }
+        return false;
+    }
+    struct client *client = NULL;
+    deadline_ns deadline = now_ns() + MAX(CONNECT_NS, o.dial_timeout_ns);
+    return conn_client(*out, MIN(deadline, ctl_deadline(ctl)), &client, f);
 }
 
 /* ---- health ---- */
@@ -330,11 +370,11 @@ static struct answers ask_all(struct ctl *ctl, const char *path, const ProtobufC
     struct endpoint_list e = endpoints_of(ctl);
     struct answers out = {.list = cli_alloc(ctl->arena, (e.n + 1) * sizeof(*out.list))};
     for (size_t i = 0; i < e.n; i++) {
-        struct conn_options o = ctl_options_for(ctl, &e.texts[i]);
-        struct conn *c = ctl_open(&o);
+        struct conn *c = NULL;
         struct answer *a = &out.list[out.n];
         a->endpoint = e.texts[i];
-        if (conn_call(c, path, request, true, d, ctl_deadline(ctl), &a->any, &out.last)) {
+        if (endpoint_open(ctl, e, i, &c, &out.last) &&
+            conn_call(c, path, request, true, d, ctl_deadline(ctl), &a->any, &out.last)) {
             out.n++;
         } else {
             char text[FAILURE_TEXT_MAX];

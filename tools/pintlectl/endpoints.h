@@ -28,6 +28,13 @@ struct endpoint_list endpoints_of(struct ctl *ctl);
 /* The same from one member's own list, which needs no quorum, but may lack the latest change. */
 struct endpoint_list endpoints_without_quorum(struct ctl *ctl);
 
+/* The same endpoints, with those last that take no connection within a second. */
+struct endpoint_list endpoints_reachable_first(struct ctl *ctl, struct endpoint_list e);
+/* Connect and log in to the endpoint with the index `i`. One of several is given up after some
+ * seconds, however long --command-timeout is. A wrong password, and any failure of a sole endpoint's
+ * login, ends the program. The caller closes *out in any case. */
+MUST_CHECK bool endpoint_open(struct ctl *ctl, struct endpoint_list e, size_t i, struct conn **out, struct failure *f);
+
 /* The first of the endpoints whose member answers a linearizable read within --dial-timeout, and
  * so has every acknowledged write. NULL, with the reason in the log: there is none, or those that
  * answer belong to different clusters. */

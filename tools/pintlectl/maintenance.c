@@ -101,16 +101,16 @@ int ctl_defrag_run(struct ctl *ctl)
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
     request.must_convert = true;
     ctl_configure(ctl);
-    struct endpoint_list e = endpoints_of(ctl);
+    struct endpoint_list e = endpoints_reachable_first(ctl, endpoints_of(ctl));
     bool failed = false;
     for (size_t i = 0; i < e.n; i++) {
-        struct conn_options o = ctl_options_for(ctl, &e.texts[i]);
-        struct conn *c = ctl_open(&o);
+        struct conn *c = NULL;
         struct failure f;
         Etcdserverpb__DefragmentResponse *r = NULL;
         char took[DURATION_BYTES];
         uint64_t start = now_ns();
         bool done =
+            endpoint_open(ctl, e, i, &c, &f) &&
             conn_call(c, "/etcdserverpb.Maintenance/Defragment", &request.base, false,
                       &etcdserverpb__defragment_response__descriptor, ctl_deadline(ctl), &r, &f);
         go_duration_format((int64_t)(now_ns() - start), took, sizeof(took));
