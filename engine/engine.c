@@ -137,6 +137,11 @@ static double value_in_use_bytes(void *arg)
     return (double)backend_db_size_in_use(engine_backend_stats(arg));
 }
 
+static double value_pending_bytes(void *arg)
+{
+    return (double)engine_pending_bytes(arg);
+}
+
 static double value_open_reads(void *arg)
 {
     return (double)engine_backend_stats(arg).open_reads;
@@ -173,6 +178,7 @@ static void create_callbacks(struct engine *e, struct metrics *m)
         {"etcd_mvcc_db_total_size_in_use_in_bytes",
          "Bytes that the quota counts, less the file's free pages.", value_in_use_bytes},
         {"pintle_store_file_size_bytes", "Bytes in the store's file, including free pages.", value_file_bytes},
+        {"pintle_store_pending_bytes", "Bytes of changes that are applied, and not yet in the store's file.", value_pending_bytes},
         {"pintle_store_plain_size_bytes", "Bytes that the store would use without compression.", value_plain_bytes},
         {"etcd_mvcc_db_open_read_transactions", "Readers that hold a view of the store.",
          value_open_reads},

@@ -34,6 +34,7 @@ ONLY_OURS = {
     "pintle_loop_turn_cpu_seconds": "etcd has no event loops",
     "pintle_stuck_leases": "etcd does not weigh a revocation",
     "pintle_store_file_size_bytes": "etcd has no separate figure for its file",
+    "pintle_store_pending_bytes": "etcd has no figure for its uncommitted changes",
     "pintle_store_plain_size_bytes": "etcd does not compress",
     "pintle_scrub_bytes_total": "etcd does not scrub",
     "pintle_scrub_passes_total": "etcd does not scrub",
