@@ -29,6 +29,7 @@ static const struct {
     {"etcd_server_quota_backend_bytes", FIELD(quota_bytes)},
     {"etcd_mvcc_db_total_size_in_use_in_bytes", FIELD(used_bytes)},
     {"pintle_store_plain_size_bytes", FIELD(plain_bytes)},
+    {"pintle_store_pending_bytes", FIELD(pending_bytes)},
     {"pintle_backup_last_success_timestamp_seconds", FIELD(backup_s)},
     {"pintle_wal_recent_sync_seconds", FIELD(recent_sync_s)},
     {"pintle_certificate_renewal_enabled", FIELD(renews_certificates)},
@@ -183,6 +184,26 @@ static void add_local(struct metric_facts *metrics, const char *name, int64_t va
     }
 }
 
+/* What follows `name`, such as `release="`, in a series that begins with `prefix`, or else NULL. */
+static const char *label_in(const char *series, const char *prefix, const char *name)
+{
+    const char *label = str_starts(series, prefix) ? strstr(series, name) : NULL;
+    return label != NULL ? label + strlen(name) : NULL;
+}
+
+static void add_release_or_contact(struct metric_facts *metrics, const char *series, double value)
+{
+    const char *release = label_in(series, "pintle_build_info{", "release=\"");
+    if (release != NULL) {
+        (void)copy_label(release, metrics->release, sizeof(metrics->release));
+    }
+    const char *remote = label_in(series, "etcd_network_active_peers{", "Remote=\"");
+    metrics->tells_contacts |= remote != NULL;
+    if (remote != NULL && value > 0 && metrics->n_contacts < FACTS_CONTACTS) {
+        metrics->contacts[metrics->n_contacts++] = strtoull(remote, NULL, 16);
+    }
+}
+
 void metric_facts_add(struct metric_facts *metrics, const char *series, double value)
 {
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
@@ -190,6 +211,7 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
             set_number(metrics, i, value);
         }
     }
+    add_release_or_contact(metrics, series, value);
     metrics->bucket.has_bucket |= str_eq(series, BUCKET_SERIES "lag_seconds");
     if (str_eq(series, BUCKET_SERIES "known")) {
         metrics->bucket.is_known = value > 0;

@@ -18,6 +18,8 @@
 #define FACTS_SYNCS 3U            /* the recent sync times kept; the oldest is dropped */
 #define FACTS_CERTIFICATES 8U     /* of one member; further ones are left out */
 #define FACTS_FAULTS 16U          /* the same for the faults that it reports */
+#define FACTS_RELEASE_BYTES 32U   /* a longer name of a release is cut */
+#define FACTS_CONTACTS 64U        /* of one member; further ones are left out */
 #define FACTS_PATH_BYTES 256U     /* a longer path is cut */
 #define FACTS_REPAIRS_BYTES 1024U /* a longer text is cut */
 #define FACTS_FORMER_BYTES 4096U  /* of the URLs of former members; further ones are left out */
@@ -33,8 +35,9 @@ struct commit_mark {
 /* The answer to Maintenance/Status. */
 struct status_facts {
     uint64_t asked_ms, cluster_id, member_id, leader_id, term, applied_index;
-    int64_t revision, size_bytes;
-    int64_t quota_bytes; /* 0: the member does not say; negative: it has no quota */
+    int64_t revision, size_bytes, used_bytes;
+    char version[FACTS_RELEASE_BYTES]; /* of etcd, or of the etcd that Pintle is compatible with */
+    int64_t quota_bytes;               /* 0: the member does not say; negative: it has no quota */
     bool is_learner;
     struct commit_mark commits[FACTS_COMMITS]; /* of its recent answers, newest first */
 
@@ -62,10 +65,15 @@ struct reported_fault {
 struct metric_facts {
     uint64_t member_id;
     bool is_pintle;
+    char release[FACTS_RELEASE_BYTES]; /* Pintle's */
+    /* The members that it is in contact with. Without `tells_contacts`, that is unknown. */
+    bool tells_contacts;
+    uint64_t contacts[FACTS_CONTACTS];
+    size_t n_contacts;
     enum unfit unfit;
     double has_leader, is_leader, other_cluster, started_s;
     double n_keys, compact_revision, compacted_s, auto_compacts, compacts_near_quota;
-    double quota_bytes, used_bytes, plain_bytes;
+    double quota_bytes, used_bytes, plain_bytes, pending_bytes;
     double backup_s, recent_sync_s;
     double renews_certificates; /* 1 for a member of `pintle up` */
     double client_port_open, peer_port_open;
@@ -97,6 +105,12 @@ struct client_facts {
     size_t n;
 };
 
+/* The answer to Insight/Usage. */
+struct usage_facts {
+    double history_share;       /* of the records' bytes, those that a compaction would discard */
+    double n_keys, plain_bytes; /* of the store that was counted */
+};
+
 enum asking_failure {
     ASKING_OK,
     ASKING_UNAVAILABLE,
@@ -119,10 +133,11 @@ struct endpoint_facts {
     /* Its URL, if it is the address of a member that a restore has left behind; otherwise NULL. */
     const char *former;
     bool is_only_former; /* it is asked only for that reason, so no answer is no fault */
-    struct asking for_status, for_list, for_metrics, for_clients;
+    struct asking for_status, for_list, for_metrics, for_clients, for_usage;
     struct status_facts status; /* the last good answers, however old */
     struct metric_facts metrics;
     struct client_facts clients;
+    struct usage_facts usage;
 };
 
 struct listed_member {
@@ -134,7 +149,7 @@ struct listed_member {
 
 /* How a suggested command gets its endpoint. It must use the same way as the user did, because
  * pintlectl refuses a flag that contradicts its environment variable. */
-enum endpoint_form { FORM_DEFAULT, FORM_FLAG, FORM_VARIABLE };
+enum endpoint_form { FORM_FLAG, FORM_VARIABLE };
 
 struct store_facts {
     uint64_t now_ms;

@@ -1,11 +1,13 @@
 /* judge.c - see judge.h. The commands assume the units and paths of the Debian packages. */
 #include "recovery/diagnosis/judge.h"
 
+#include <ctype.h>
+
 #include "base/shell_word.h"
 #include "base/string_list.h"
 #include "base/url.h"
 
-void judge_report(struct judge *j, struct store_finding finding)
+struct store_finding *judge_report(struct judge *j, struct store_finding finding)
 {
     struct store_finding **link = &j->first;
     while (*link != NULL && (*link)->level <= finding.level) {
@@ -14,11 +16,49 @@ void judge_report(struct judge *j, struct store_finding finding)
     finding.commands = string_list_concat(j->arena, finding.commands, NULL);
     finding.next = *link;
     *link = memcpy(xarena_alloc(j->arena, sizeof(finding)), &finding, sizeof(finding));
+    return *link;
+}
+
+static bool has_usable_disk(const struct member_view *m)
+{
+    return m->unfit != UNFIT_DISK && m->unfit != UNFIT_FULL;
+}
+
+/* With one or two voters, a restart costs the quorum even if all are up. Waiting would not change
+ * that, so it is no obstacle. */
+const char *judge_obstacle(struct judge *j, enum needs needs)
+{
+    if (needs != NEEDS_NOTHING && j->view->is_leaderless) {
+        return "The next step needs a leader, so mend that first.";
+    }
+    const char *const *missing = NULL;
+    EACH_MEMBER (m, j->view) {
+        if (!m->is_learner && m != j->member &&
+            (m->is_absent || m->reach == REACH_UNSTARTED || m->is_leaderless ||
+             !has_usable_disk(m))) {
+            missing = string_list_with(j->arena, missing, m->name);
+        }
+    }
+    bool stops_voter = needs == NEEDS_SPARE_VOTER && (j->member == NULL || !j->member->is_learner);
+    if (!stops_voter || missing == NULL || j->view->n_voters == 0 ||
+        string_list_count(missing) + 1 + j->view->quorum <= j->view->n_voters) {
+        return NULL;
+    }
+    return TEXT("Stopping a voter would now cost the quorum, so first mend %s.",
+                str_join(j->arena, missing, ", "));
+}
+
+void judge_add_step(struct judge *j, struct store_finding *f, enum needs needs, const char *text,
+                    const char *const *commands)
+{
+    const char *obstacle = judge_obstacle(j, needs);
+    f->fix = TEXT("%s%s%s", f->fix, f->fix[0] != '\0' ? " " : "", str_or(obstacle, text));
+    f->commands = string_list_concat(j->arena, f->commands, obstacle == NULL ? commands : NULL);
 }
 
 /* The name of the member's systemd unit. A member that is down cannot say whether it is etcd or
  * Pintle, so it is assumed to be the same as another member. */
-const char *judge_unit(const struct judge *j)
+static const char *unit(const struct judge *j)
 {
     const struct metric_facts *metrics = j->member != NULL ? j->member->metrics : NULL;
     EACH_MEMBER (m, j->view) {
@@ -27,8 +67,31 @@ const char *judge_unit(const struct judge *j)
     return metrics == NULL || metrics->is_pintle ? "pintle" : "etcd";
 }
 
-/* Whether `pintle up` has set up the cluster. Its members renew their own certificates, so any
- * member's metrics can show that. */
+void judge_add_setting(struct judge *j, struct store_finding *f, const char *purpose,
+                       const char *flag, const char *value, const char *last)
+{
+    char *variable = TEXT("ETCD_%s", flag);
+    for (char *c = variable; *c != '\0'; c++) {
+        *c = (char)(*c == '-' ? '_' : toupper(*c));
+    }
+    const char *text = TEXT("%s, run on %s:", purpose,
+                            j->member != NULL ? "its host" : "one host after the other");
+    const char *const *commands =
+        STRINGS(TEXT("echo %s=%s | sudo tee -a /etc/default/%s", variable, value, unit(j)),
+                judge_restart(j, true), last);
+    const char *const *by_up = STRINGS(TEXT("sudo pintle up --%s=%s", flag, value), last);
+    const char *const *by_chart = STRINGS(last);
+    if (judge_is_pod(j)) {
+        text = TEXT("%s, upgrade the chart with `--set-string env.%s=%s`%s", purpose, variable,
+                    value, last != NULL ? ", and then run:" : ".");
+        commands = by_chart;
+    } else if (judge_is_made_by_up(j)) {
+        commands = by_up;
+    }
+    judge_add_step(j, f, NEEDS_SPARE_VOTER, text, commands);
+}
+
+/* The members of `pintle up` renew their own certificates, so any member's metrics can show it. */
 bool judge_is_made_by_up(const struct judge *j)
 {
     bool renews = j->view->facts->is_on_host;
@@ -38,28 +101,109 @@ bool judge_is_made_by_up(const struct judge *j)
     return renews;
 }
 
-/* The command that joins the host on which it runs to this cluster, with an invitation from the
- * best informed member. */
+static const char *host_of(struct judge *j, const char *url)
+{
+    return str_of_slice(j->arena, url_split(slice_str(url)).host.name);
+}
+
+/* A line of kubectl for the member's pod, or NULL if it is no member of the chart. Such a member
+ * has the name of its pod, and the host POD.SERVICE.NAMESPACE.svc.DOMAIN. */
+static const char *kubectl(struct judge *j, const char *verb)
+{
+    const struct member_view *m = j->member != NULL ? j->member : j->view->best_informed;
+    const char *const *parts = m != NULL ? str_split(j->arena, host_of(j, m->peer_url), '.') : NULL;
+    if (m == NULL || string_list_count(parts) <= 3 || !str_eq(parts[0], m->name) ||
+        !str_eq(parts[3], "svc")) {
+        return NULL;
+    }
+    return TEXT("kubectl -n %s %s %s", shell_word(j->arena, parts[2]), verb,
+                shell_word(j->arena, m->name));
+}
+
+bool judge_is_pod(struct judge *j)
+{
+    return kubectl(j, "") != NULL;
+}
+
+const char *judge_where(struct judge *j)
+{
+    return judge_is_pod(j) ? "" : j->member != NULL ? " on its host" : " on a member's host";
+}
+
+const char *judge_log(struct judge *j, const char *word)
+{
+    const char *logs = kubectl(j, "logs");
+    if (logs != NULL) {
+        return word != NULL ? TEXT("%s | grep %s", logs, word) : TEXT("%s --tail 50", logs);
+    }
+    return TEXT("sudo journalctl -u %s %s %s", unit(j), word != NULL ? "-g" : "-n",
+                str_or(word, "50"));
+}
+
+const char *judge_restart(struct judge *j, bool waits)
+{
+    return str_or(kubectl(j, "delete pod"),
+                  TEXT("sudo systemctl restart %s%s", waits ? "" : "--no-block ", unit(j)));
+}
+
+/* The invitation comes from the best informed member. Its peer URL names its host better than the
+ * address at which it was asked, which may be a tunnel's. */
 const char *judge_join(struct judge *j)
 {
-    const struct member_view *best_informed = j->view->best_informed;
+    const struct member_view *m = j->view->best_informed;
     const char *host =
-        best_informed != NULL
-            ? str_of_slice(j->arena, url_split(slice_str(best_informed->address)).host.name)
-            : "MEMBER";
+        m == NULL ? "MEMBER" : host_of(j, m->peer_url[0] != '\0' ? m->peer_url : m->address);
     return TEXT("ssh %s sudo pintle invite | sudo pintle up --join -", shell_word(j->arena, host));
 }
 
-/* A command line of pintlectl. It addresses the best informed member, because the endpoints that
- * the user gave may be dead, or belong to another cluster that the command would harm. */
-const char *judge_ctl(struct judge *j, const char *words)
+const char *judge_ctl_at(struct judge *j, const char *const *addresses, const char *words)
 {
     const struct store_facts *facts = j->view->facts;
-    if (facts->endpoint_form == FORM_DEFAULT || j->view->best_informed == NULL) {
+    const char *list = NULL;
+    STRINGS_EACH (address, addresses) {
+        list = TEXT("%s%s%s", str_or(list, ""), list != NULL ? "," : "",
+                    shell_word(j->arena, *address));
+    }
+    if (list == NULL) {
         return TEXT("%s %s", facts->command, words);
     }
-    const char *address = shell_word(j->arena, j->view->best_informed->address);
     return facts->endpoint_form == FORM_FLAG
-               ? TEXT("%s --endpoints %s %s", facts->command, address, words)
-               : TEXT("env ETCDCTL_ENDPOINTS=%s %s %s", address, facts->command, words);
+               ? TEXT("%s --endpoints %s %s", facts->command, list, words)
+               : TEXT("env ETCDCTL_ENDPOINTS=%s %s %s", list, facts->command, words);
+}
+
+const char *judge_ctl(struct judge *j, const char *words)
+{
+    const struct member_view *m = j->view->best_informed;
+    return judge_ctl_at(j, STRINGS(m != NULL ? m->address : NULL), words);
+}
+
+/* --cluster is shorter, but it would fail for a member that is left out here, and for an advertised
+ * URL that does not answer. */
+const char *judge_ctl_each(struct judge *j, const char *words, bool with_learners)
+{
+    const char *const *addresses = NULL;
+    bool are_all = j->view->facts->n_members > 0 && !j->view->is_leaderless;
+    EACH_MEMBER (m, j->view) {
+        bool can = m->status != NULL && has_usable_disk(m) && (with_learners || !m->is_learner);
+        addresses = can ? string_list_with(j->arena, addresses, m->address) : addresses;
+        are_all &= can;
+    }
+    for (size_t i = 0; i < j->view->facts->n_endpoints; i++) {
+        const struct endpoint_facts *e = &j->view->facts->endpoints[i];
+        are_all &= e->advertised[0] == '\0' || str_in(e->target, addresses);
+    }
+    return are_all || addresses == NULL ? judge_ctl(j, TEXT("%s --cluster", words))
+                                        : judge_ctl_at(j, addresses, words);
+}
+
+const char *judge_unheard(struct judge *j)
+{
+    const char *const *names = NULL;
+    EACH_MEMBER (m, j->view) {
+        if (m->status == NULL && m->reach != REACH_UNSTARTED && m->reach != REACH_ASKING) {
+            names = string_list_with(j->arena, names, m->name);
+        }
+    }
+    return names != NULL ? str_join(j->arena, names, ", ") : NULL;
 }

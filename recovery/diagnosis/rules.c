@@ -8,7 +8,6 @@
 #include "base/string_list.h"
 #include "base/text.h"
 #include "base/timestamp.h"
-#include "base/url.h"
 #include "recovery/diagnosis/alarms.h"
 
 #define LAG_MAX 5000 /* entries */
@@ -45,39 +44,46 @@ static void report_stray(struct judge *j, const char *name, bool admits, const c
         return; /* no host can join this cluster, and the fault "replaced" has the fix */
     }
     if (judge_is_made_by_up(j) && (admits || j->member != NULL)) {
-        FAULT("other-cluster", STORE_BAD, title, "",
-              "If it holds a restore that you want to keep, join the other hosts to it. Otherwise "
-              "run this on its host, and add --discard if it asks for that:",
-              STRINGS(judge_join(j)));
+        judge_add_step(
+            j,
+            FAULT("other-cluster", STORE_BAD, title, "",
+                  "If it holds a restore that you want to keep, join the other hosts to it."),
+            NEEDS_QUORUM, "Otherwise run this on its host, and add --discard if it asks for that:",
+            STRINGS(judge_join(j)));
         return;
     }
     if (!admits) {
         FAULT("other-cluster", STORE_BAD, title, "", other_fix);
         return;
     }
-    FAULT("other-cluster", STORE_BAD, title, "",
-          "If it holds a restore that you want to keep, restore the other members too. Otherwise "
-          "check that its ETCD_INITIAL_CLUSTER lists all members, and run on its host:",
-          STRINGS("sudo systemctl stop pintle",
-                  "sudo mv /var/lib/pintle/member /var/lib/pintle/member.$(date +%s)",
-                  "echo ETCD_INITIAL_CLUSTER_STATE=existing | sudo tee -a /etc/default/pintle",
-                  "sudo systemctl start pintle"));
+    judge_add_step(
+        j,
+        FAULT("other-cluster", STORE_BAD, title, "",
+              "If it holds a restore that you want to keep, restore the other members too."),
+        NEEDS_QUORUM,
+        "Otherwise check that its ETCD_INITIAL_CLUSTER lists all members, and run on its host:",
+        STRINGS("sudo systemctl stop pintle",
+                "sudo mv /var/lib/pintle/member /var/lib/pintle/member.$(date +%s)",
+                "echo ETCD_INITIAL_CLUSTER_STATE=existing | sudo tee -a /etc/default/pintle",
+                "sudo systemctl start pintle"));
 }
 
 static void report_former(struct judge *j, const struct endpoint_facts *e)
 {
     const char *url = ESCAPED(e->former);
-    FAULT(
-        "former-member", STORE_BAD,
-        TEXT("A member that a restore has left behind answers at %s", url),
-        e->for_metrics.failure == ASKING_UNTRUSTED
-            ? "It has other CAs, or is another program. Clients may be reaching old data."
-            : "It belongs to another cluster, so clients may be reaching old data.",
-        TEXT("If the address has a new use, `%s` stops the asking. Otherwise stop that member, or "
-             "join it to this cluster. To join it, run on its host:",
-             judge_ctl(j,
-                       TEXT("role delete %s", shell_word(j->arena, TEXT("pintle/gone/%s", url))))),
-        STRINGS(judge_join(j)));
+    struct store_finding *f =
+        FAULT("former-member", STORE_BAD,
+              TEXT("A member that a restore has left behind answers at %s", url),
+              e->for_metrics.failure == ASKING_UNTRUSTED
+                  ? "It has other CAs, or is another program. Clients may be reaching old data."
+                  : "It belongs to another cluster, so clients may be reaching old data.",
+              "Stop that member, or join it to this cluster.");
+    const char *role = shell_word(j->arena, TEXT("pintle/gone/%s", url));
+    judge_add_step(j, f, NEEDS_QUORUM,
+                   TEXT("If the address has a new use, `%s` stops the asking. To join the member, "
+                        "run on its host:",
+                        judge_ctl(j, TEXT("role delete %s", role))),
+                   STRINGS(judge_join(j)));
 }
 
 /* Checks an endpoint that the member list does not have as any member's client URL. */
@@ -118,13 +124,22 @@ static void report_unstarted(struct judge *j, const struct member_view *m, enum 
           TEXT("%s%s", fix, removal != NULL ? " Or remove the member:" : ""), STRINGS(removal));
 }
 
-/* A replacement needs a quorum. Without a leader, `m` may also be known only by its endpoint. */
+/* A replacement needs a quorum, and is refused while the leader reaches the member. The user's TLS
+ * files are in doubt only after a failed handshake, or if no member has accepted them. */
 static const char *reach_advice(struct judge *j, const struct member_view *m)
 {
-    if (!judge_is_made_by_up(j)) {
+    if (m->endpoint->for_metrics.failure == ASKING_UNTRUSTED) {
+        return "It listens, but the TLS handshake fails. Check its certificate, and your --cacert, "
+               "--cert and --key.";
+    }
+    if (!m->is_absent) {
+        return "The leader is in contact with it, so check the way to its client port.";
+    }
+    if (j->view->best_informed == NULL && !judge_is_made_by_up(j) &&
+        (str_starts(m->address, "https:") || str_starts(m->address, "unixs:"))) {
         return "Check its host, the network, and your --cacert, --cert and --key.";
     }
-    if (!j->view->is_led) {
+    if (!judge_is_made_by_up(j) || !j->view->is_led) {
         return "Check its host and the network.";
     }
     return TEXT("Check its host and the network. If the host is lost, run `%s --replace --name %s` "
@@ -157,13 +172,18 @@ static void check_reach(struct judge *j, const struct member_view *m)
         FAULT("unreachable", level,
               TEXT("%s %s", m->name, is_down ? "is unreachable" : "does not answer"),
               is_down ? error : m->address,
-              TEXT("%s If the member is stopped or frozen, run on its host:", reach_advice(j, m)),
-              STRINGS(JOURNAL("-n 50"), SERVICE("restart --no-block")));
+              TEXT("%s If the member is stopped or frozen, run%s:", reach_advice(j, m),
+                   judge_where(j)),
+              STRINGS(judge_log(j, NULL), judge_restart(j, false)));
     } else if (m->reach == REACH_RUNNING) {
         FAULT("no-status", level, TEXT("%s runs, but gives no status", m->name), error,
-              "A login and the start of a member both need a quorum, so start a majority of the "
-              "voters. For another cause, run on its host:",
-              STRINGS(JOURNAL("-n 50")));
+              TEXT("%s For another cause, run%s:",
+                   j->view->is_led
+                       ? "Wait if it has just started, because it first has to catch up."
+                       : "A login and the start of a member both need a quorum, so "
+                         "start a majority of the voters.",
+                   judge_where(j)),
+              STRINGS(judge_log(j, NULL)));
     } else if (m->reach == REACH_MISPLACED) {
         FAULT("wrong-address", STORE_WARN,
               TEXT("Another member answers at the address of %s", m->name), m->address,
@@ -193,9 +213,10 @@ static void check_health(struct judge *j, const struct member_view *m)
     }
     if (m->is_leaderless && j->view->is_led) {
         FAULT("cut-off", STORE_WARN, TEXT("%s has no contact with the leader", m->name), "",
-              "Check that it and the others reach each other's peer URLs, and accept each other's "
-              "certificates. On its host, run:",
-              STRINGS(JOURNAL("-n 50")));
+              TEXT("Check that it and the others reach each other's peer URLs, and accept each "
+                   "other's certificates. For the cause, run%s:",
+                   judge_where(j)),
+              STRINGS(judge_log(j, NULL)));
     } else if (m->unfit != FIT && m->unfit != UNFIT_NO_LEADER && m->unfit != UNFIT_BEHIND) {
         FAULT("unhealthy", m->unfit == UNFIT_STALLED ? STORE_BAD : STORE_WARN,
               TEXT("%s is unhealthy: %s", m->name, unfit_text(m->unfit)), "",
@@ -206,19 +227,21 @@ static void check_health(struct judge *j, const struct member_view *m)
               "Check its disk, CPU and network, unless it is catching up.");
     }
     if (m->status != NULL && m->status->repairs[0] != '\0') {
-        FAULT(
-            "repair", STORE_WARN, TEXT("%s is under repair", m->name), ESCAPED(m->status->repairs),
-            "Most repairs end by themselves. For the next step of one that lasts, run on its host:",
-            STRINGS(JOURNAL("-g self-healing")));
+        FAULT("repair", STORE_WARN, TEXT("%s is under repair", m->name),
+              ESCAPED(m->status->repairs),
+              TEXT("Most repairs end by themselves. For the next step of one that lasts, run%s:",
+                   judge_where(j)),
+              STRINGS(judge_log(j, "self-healing")));
     }
     if (m->status != NULL && m->status->stuck_lease != 0) {
         const char *lease = TEXT("%016" PRIx64, m->status->stuck_lease);
-        FAULT(
+        struct store_finding *f = FAULT(
             "lease-stuck", STORE_BAD, TEXT("The expired lease %s stays", lease),
             TEXT("%s has no room to delete all its keys at once, so its locks stay held.", m->name),
             "Free disk space, or raise the memory limit. Or delete its keys in parts, and "
-            "compact after each. The log says what is lacking, and this lists the keys:",
-            STRINGS(judge_ctl(j, TEXT("lease timetolive --keys %s", lease))));
+            "compact after each.");
+        judge_add_step(j, f, NEEDS_QUORUM, "The log says what is lacking, and this lists the keys:",
+                       STRINGS(judge_ctl(j, TEXT("lease timetolive --keys %s", lease))));
     }
 }
 
@@ -281,19 +304,23 @@ static void check_certificates(struct judge *j, const struct member_view *m)
     int64_t now_s = j->view->facts->wall_s;
     for (size_t i = 0; i < m->metrics->n_certificates; i++) {
         const struct certificate_facts *c = &m->metrics->certificates[i];
-        if (expiry_verdict(c->until_s, now_s) != NULL) {
-            FAULT("certificate", c->until_s < now_s ? STORE_BAD : STORE_WARN,
-                  TEXT("A certificate of %s %s", m->name, expiry_verdict(c->until_s, now_s)),
-                  TEXT("%s is valid until %s.",
-                       c->file[0] != '\0' ? ESCAPED(c->file) : "Its --cert-file",
-                       time_text(j, c->until_s)),
-                  judge_is_made_by_up(j)
-                      ? "The member should have renewed it. Correct what its log names, or else "
-                        "its clock. A start issues new certificates, so run on its host:"
-                      : "Replace the file on its host (\"Certificate rotation\" in "
-                        "docs/by-hand.md).",
-                  judge_is_made_by_up(j) ? STRINGS(JOURNAL("-g certificate"), SERVICE("restart"))
-                                         : NULL);
+        if (expiry_verdict(c->until_s, now_s) == NULL) {
+            continue;
+        }
+        struct store_finding *f = FAULT(
+            "certificate", c->until_s < now_s ? STORE_BAD : STORE_WARN,
+            TEXT("A certificate of %s %s", m->name, expiry_verdict(c->until_s, now_s)),
+            TEXT("%s is valid until %s.", c->file[0] != '\0' ? ESCAPED(c->file) : "Its --cert-file",
+                 time_text(j, c->until_s)),
+            "Replace the file on its host (\"Certificate rotation\" in docs/by-hand.md).");
+        if (judge_is_made_by_up(j)) {
+            f->fix = "The member should have renewed it. Correct its clock, or what the first "
+                     "command shows on its host.";
+            f->commands = string_list_with(j->arena, NULL, judge_log(j, "certificate"));
+            /* An expired certificate may be the very reason why the quorum is lost. */
+            judge_add_step(
+                j, f, f->level == STORE_BAD ? NEEDS_NOTHING : NEEDS_SPARE_VOTER,
+                "A start then issues new certificates:", STRINGS(judge_restart(j, true)));
         }
     }
     /* A member that exports no certificate gauge may have no certificates, or may be etcd, which
@@ -306,60 +333,57 @@ static void check_certificates(struct judge *j, const struct member_view *m)
     }
 }
 
-/* How a member's settings are changed and its log is read, which depends on what runs it. */
+/* How the settings of a member's backups are changed, which depends on what runs it. */
 struct backup_means {
     const char *move, *lower_quota;
-    const char *where; /* the commands run */
-    const char *log, *restart;
 };
 
-/* A member of the chart has the name of its pod, and the host POD.SERVICE.NAMESPACE.svc.DOMAIN. */
-static struct backup_means backup_means_of(struct judge *j, const struct member_view *m)
+static struct backup_means backup_means_of(struct judge *j)
 {
-    const char *host = str_of_slice(j->arena, url_split(slice_str(m->peer_url)).host.name);
-    const char *const *parts = str_split(j->arena, host, '.');
-    if (string_list_count(parts) > 3 && str_eq(parts[0], m->name) && str_eq(parts[3], "svc")) {
-        const char *kubectl = TEXT("kubectl -n %s", shell_word(j->arena, parts[2]));
-        const char *pod = shell_word(j->arena, m->name);
+    if (judge_is_pod(j)) {
         return (struct backup_means){"to a larger volume (\"Change the volumes\" in docs/chart.md)",
-                                     "with the chart's value env.ETCD_QUOTA_BACKEND_BYTES", "",
-                                     TEXT("%s logs %s | grep backup", kubectl, pod),
-                                     TEXT("%s delete pod %s", kubectl, pod)};
+                                     "with the chart's value env.ETCD_QUOTA_BACKEND_BYTES"};
     }
-    bool by_up = judge_is_made_by_up(j);
+    if (judge_is_made_by_up(j)) {
+        return (struct backup_means){"to another disk with `sudo pintle up --snapshot-dir DIR`",
+                                     "with `sudo pintle up --quota-backend-bytes N` on each host"};
+    }
     return (struct backup_means){
-        by_up ? "to another disk with `sudo pintle up --snapshot-dir DIR`"
-              : "to another disk with ETCD_SNAPSHOT_DIR in /etc/default/pintle and a restart",
-        by_up ? "with `sudo pintle up --quota-backend-bytes N` on each host"
-              : "with ETCD_QUOTA_BACKEND_BYTES on each member",
-        " on its host", JOURNAL("-g backup"), SERVICE("restart")};
+        "to another disk with ETCD_SNAPSHOT_DIR in /etc/default/pintle and a restart",
+        "with ETCD_QUOTA_BACKEND_BYTES on each member"};
 }
 
 /* A member without a usable backup has failed to make one, so only the worse fault is reported. */
 static void check_local_backups(struct judge *j, const struct member_view *m)
 {
-    const struct backup_means means = backup_means_of(j, m);
+    const struct backup_means means = backup_means_of(j);
     const char *absence = local_backups_absence(j->arena, &m->backups);
     const char *shortfall = local_backups_shortfall(j->arena, &m->backups);
     if (absence != NULL) {
-        FAULT("no-backup", STORE_WARN, TEXT("%s %s", m->name, absence),
-              "It has tried to make one, and tries again twice a minute.",
-              TEXT("Give it room and the right to write there, or move the backups %s. To see the "
-                   "cause, and to let it see a new mount, run%s while all members are up:",
-                   means.move, means.where),
-              STRINGS(means.log, means.restart));
+        struct store_finding *f =
+            FAULT("no-backup", STORE_WARN, TEXT("%s %s", m->name, absence),
+                  "It has tried to make one, and tries again twice a minute.",
+                  TEXT("Give it room and the right to write there, or move the backups %s. The "
+                       "first command shows the cause%s.",
+                       means.move, judge_where(j)),
+                  STRINGS(judge_log(j, "backup")));
+        judge_add_step(j, f, NEEDS_SPARE_VOTER,
+                       "The second lets it see a new mount:", STRINGS(judge_restart(j, true)));
     } else if (m->metrics->backup_fails) {
         FAULT("backup-fails", STORE_WARN, TEXT("Backups fail on %s", m->name), "",
-              TEXT("Check that --snapshot-dir is writable and has room, and that the cluster has a "
-                   "quorum. For the cause, run%s:",
-                   means.where),
-              STRINGS(means.log));
+              TEXT("%s For the cause, run%s:",
+                   m->is_leaderless ? "A backup needs a leader, so mend that first."
+                                    : "Check that --snapshot-dir is writable and has room.",
+                   judge_where(j)),
+              STRINGS(judge_log(j, "backup")));
     }
     if (shortfall != NULL) {
-        FAULT("backup-space", STORE_WARN, TEXT("%s %s", m->name, shortfall),
-              "Its backups cannot reach back as far as the retention says.",
-              TEXT("Either %s.",
-                   local_backups_ways_out(j->arena, &m->backups, means.move, means.lower_quota)));
+        struct store_finding *f =
+            FAULT("backup-space", STORE_WARN, TEXT("%s %s", m->name, shortfall),
+                  "Its backups cannot reach back as far as the retention says.",
+                  TEXT("Either %s.", local_backups_ways_out(j->arena, &m->backups, means.move,
+                                                            means.lower_quota)));
+        judge_add_step(j, f, NEEDS_SPARE_VOTER, "A new setting needs a restart.", NULL);
     }
 }
 
@@ -383,14 +407,16 @@ static void check_backups(struct judge *j, const struct member_view *m)
               "Whoever can read the bucket can read every value.", choose);
     } else if (m->bucket_fault != BUCKET_NO_FAULT) {
         FAULT("bucket-fails", STORE_WARN, TEXT("%s %s", m->name, texts[m->bucket_fault][0]), "",
-              texts[m->bucket_fault][1], STRINGS(JOURNAL("-g bucket")));
+              texts[m->bucket_fault][1], STRINGS(judge_log(j, "bucket")));
     }
 }
 
 static void check_bucket(struct judge *j, const struct bucket_verdict *b)
 {
-    const char *fix = "Check the bucket, its access keys and --snapshot-dir. On a member, run:";
-    const char *const *log = STRINGS(JOURNAL("-g bucket"));
+    const char *fix =
+        TEXT("Check the bucket, its access keys and --snapshot-dir. For the cause, run%s:",
+             judge_where(j));
+    const char *const *log = STRINGS(judge_log(j, "bucket"));
     if (b->is_unknown) {
         FAULT("bucket-unknown", STORE_WARN, "No member knows what the bucket holds", "", fix, log);
     }
@@ -440,7 +466,7 @@ static void report_leaderless(struct judge *j)
 {
     const char *const *absent = NULL;
     EACH_MEMBER (m, j->view) {
-        if (!m->is_learner && (m->reach == REACH_DOWN || m->reach == REACH_SILENT)) {
+        if (!m->is_learner && m->is_absent) {
             absent = string_list_with(j->arena, absent, m->name);
         }
     }
@@ -449,12 +475,64 @@ static void report_leaderless(struct judge *j)
             ? "run `sudo pintle recover` on a survivor, which first prints a plan"
             : "stop a survivor, and run `sudo pintleutl recover /var/lib/pintle` "
               "there (\"Recover a lost quorum\" in docs/by-hand.md)";
-    FAULT("no-leader", STORE_BAD, "The cluster has no leader",
-          TEXT("Writes and linearizable reads fail until one is elected.%s",
+    const struct store_view *v = j->view;
+    size_t n = v->n_answering_voters;
+    const char *title = !v->is_quorum_lost ? "The cluster has no leader"
+                        : n == 0           ? "The quorum is lost: no voter answers"
+                                 : TEXT("The quorum is lost: %zu of %zu voters answer%s", n,
+                                        v->n_voters, n == 1 ? "s" : "");
+    const char *advice =
+        v->n_voters > 0 && absent == NULL
+            ? "Check that the voters reach each other's peer URLs, and accept each other's "
+              "certificates."
+            : "Start the voters that are down, and check that all reach each other's peer URLs.";
+    FAULT("no-leader", STORE_BAD, title,
+          TEXT("Writes and linearizable reads fail until %s.%s",
+               v->is_quorum_lost ? "a majority of the voters is back" : "one is elected",
                absent != NULL ? TEXT(" It waits for %s.", str_join(j->arena, absent, ", ")) : ""),
-          TEXT("Start a majority of the voters, and check that they reach each other's peer URLs. "
-               "A voter counts only if it has its data. If a majority is lost for good, %s.",
-               last_resort));
+          TEXT("%s A voter counts only if it has its data. If a majority is lost for good, %s.%s",
+               advice, last_resort,
+               v->best_informed != NULL && v->best_informed->is_learner ? " A learner will do."
+                                                                        : ""));
+}
+
+/* How much the cluster loses with a member. */
+static int worth_of(const struct store_view *view, const struct member_view *m)
+{
+    return m->is_absent ? 0 : m->is_learner ? 1 : m != view->leader ? 2 : 3;
+}
+
+/* Reports members that share a name, at the first of them. The members are sorted by name. The fix
+ * changes the one that the cluster misses least. */
+static void check_name(struct judge *j, const struct member_view *first)
+{
+    const struct store_view *v = j->view;
+    const struct member_view *least = first;
+    const char *const *all = NULL;
+    for (const struct member_view *m = first;
+         m < v->members + v->n_members && str_eq(m->name, first->name); m++) {
+        least = worth_of(v, m) <= worth_of(v, least) ? m : least;
+        all = string_list_with(j->arena, all, TEXT("%" PRIx64 " at %s", m->id, m->peer_url));
+    }
+    size_t n = string_list_count(all);
+    if (n < 2 || v->facts->n_members == 0 ||
+        (first > v->members && str_eq(first[-1].name, first->name))) {
+        return;
+    }
+    j->member = least;
+    struct store_finding *f =
+        FAULT("same-name", STORE_WARN, TEXT("%zu members are named %s", n, first->name),
+              TEXT("They are %s. No command takes that name.", str_join(j->arena, all, " and ")),
+              TEXT("Give the one at %s another name.", least->peer_url));
+    if (judge_is_made_by_up(j)) {
+        judge_add_step(
+            j, f, NEEDS_SPARE_VOTER,
+            TEXT("Remove it with this command, and then run `%s --name NAME` on its host:",
+                 judge_join(j)),
+            STRINGS(judge_ctl(j, TEXT("member remove %" PRIx64, least->id))));
+    } else {
+        judge_add_step(j, f, NEEDS_SPARE_VOTER, "Restart it with another --name.", NULL);
+    }
 }
 
 const struct store_finding *store_findings_of(struct arena *a, const struct store_view *view)
@@ -463,6 +541,11 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
     if (view->is_leaderless) {
         report_leaderless(j);
     }
+    EACH_MEMBER (m, view) { /* among findings of one level, a member that is down comes first */
+        j->member = m;
+        check_reach(j, m);
+    }
+    j->member = NULL;
     if (view->best_informed != NULL) {
         alarms_check(j, view->best_informed->status);
     }
@@ -473,7 +556,6 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
         j->member = NULL; /* a client's fault says nothing of the member's health */
         check_clients(j, m);
         j->member = m;
-        check_reach(j, m);
         check_health(j, m);
         if (m->metrics != NULL) {
             check_reported(j, m);
@@ -481,6 +563,7 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
             alarms_check_compression(j, m);
             check_backups(j, m);
         }
+        check_name(j, m);
     }
     j->member = NULL;
     check_open_ports(j);
@@ -493,7 +576,9 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
     if (view->facts->n_members == 0 && view->best_informed != NULL) {
         UNCHECKED("members", "No endpoint lists the members, so only the given ones are shown",
                   ESCAPED(view->best_informed->endpoint->for_list.error),
-                  "Give --endpoints the address of each member, and not that of a proxy.");
+                  view->best_informed->is_learner
+                      ? "A learner does not list them, so add the voters to --endpoints."
+                      : "Give --endpoints the address of each member, and not that of a proxy.");
     }
     return j->first;
 }

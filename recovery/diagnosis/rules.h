@@ -1,8 +1,8 @@
 /* rules.h - what is wrong with a store, and what to do about it.
  *
  * What        The rules of `pintlectl status` and of the dashboard. A new rule is a condition with a
- *             FAULT in rules.c. tests/fault/test_status_faults.py then asks for a test that causes it and
- *             follows its fix, and for a row in docs/troubleshooting.md.
+ *             FAULT in rules.c or alarms.c. tests/fault/test_status_faults.py then asks for a test that
+ *             causes it and follows its fix, and for a row in docs/troubleshooting.md.
  * Callers     tools/pintlectl.
  * Thread      the arena's owner. The functions are pure.
  * Invariants  Texts from members are escaped, and in commands they are also quoted. No command

@@ -72,6 +72,8 @@ static void add_member(struct bytes *out, const struct member_view *m, const cha
     add_text(out, "name", m->name);
     add_text(out, "address", m->address);
     add_text(out, "role", m->role);
+    add_text(out, "product", m->product);
+    add_text(out, "release", m->release);
     add_text(out, "health", health);
     add_text(out, "reach", reach_names[m->reach]);
     add_text(out, "unfit", m->unfit != FIT ? unfit_name(m->unfit) : "");
@@ -120,6 +122,9 @@ void store_summary_json(struct bytes *out, const struct store_view *view,
     }
     bytes_printf(out, "],\"bucket_witness_id\":\"%" PRIx64 "\"",
                  view->bucket_reporter != NULL ? view->bucket_reporter->id : 0);
+    add_number(out, "voters", view->n_voters > 0 ? (double)view->n_voters : NAN);
+    add_number(out, "answering_voters",
+               view->n_voters > 0 ? (double)view->n_answering_voters : NAN);
     add_number(out, "bucket_lag_s", view->bucket.best != NULL ? view->bucket.lag_s : NAN);
     bytes_add_str(out, ",\"faults\":[");
     add_findings(out, findings, false);

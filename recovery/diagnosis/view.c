@@ -10,6 +10,8 @@
 #include "base/text.h"
 
 #define METRICS_GRACE_MS 1000U /* metrics may be this much older, as they are fetched less often */
+#define PENDING_SHARE 0.05     /* of the quota; larger uncommitted changes make a size unreliable */
+#define USAGE_GRACE_MS 120000U /* the same for the count of the history */
 
 const char *store_view_text(struct arena *a, const char *text)
 {
@@ -147,7 +149,7 @@ static void take_answers(const struct store_facts *f, struct member_view *m)
         m->clients = is_current(f, &e->for_clients, FACTS_CLIENTS_EVERY_MS) ? &e->clients : NULL;
         /* Each member that claims to lead is first called "deposed". store_view_of then renames the
          * true leader. */
-        m->role = m->is_learner ? "learner" : e->status.leader_id == m->id ? "deposed" : "follower";
+        m->role = m->is_learner ? m->role : e->status.leader_id == m->id ? "deposed" : "follower";
         m->store_bytes = fmax((double)e->status.size_bytes, 0);
         m->is_leaderless = e->status.leader_id == 0;
         m->unfit = e->status.unfit != FIT ? e->status.unfit : m->unfit;
@@ -155,11 +157,25 @@ static void take_answers(const struct store_facts *f, struct member_view *m)
             e->status.quota_bytes != 0 ? (double)e->status.quota_bytes : m->quota_bytes;
     }
     m->quota_bytes = m->quota_bytes > 0 ? m->quota_bytes : 0;
+    /* A learner never campaigns, so it goes on naming a leader that is gone. */
+    m->is_leaderless |= m->is_learner && m->unfit == UNFIT_NO_LEADER;
+}
+
+/* A burst of writes can raise the alarm before the store's file has them. Without them, the store
+ * would seem to have room. They count only under the alarm, because they may yet be compressed. */
+static double used_bytes_of(const struct member_view *m)
+{
+    const struct status_facts *s = m->status;
+    double used_bytes = s->used_bytes > 0 ? (double)s->used_bytes : m->store_bytes;
+    if (!s->has_quota_alarm || m->metrics == NULL) {
+        return used_bytes;
+    }
+    return fmax(used_bytes, m->metrics->used_bytes + fmax(m->metrics->pending_bytes, 0));
 }
 
 static struct member_view member_of(struct arena *a, const struct store_facts *f, size_t i)
 {
-    struct member_view m = {.peer_url = "", .role = ""};
+    struct member_view m = {.peer_url = "", .product = "", .release = ""};
     m.lag = m.store_bytes = m.sync_s = m.certificate_s = m.backup_s = NAN;
     if (f->n_members > 0) {
         const struct listed_member *listed = &f->members[i];
@@ -177,11 +193,16 @@ static struct member_view member_of(struct arena *a, const struct store_facts *f
         m.id = m.endpoint->status.member_id;
         m.is_learner = m.endpoint->status.is_learner;
     }
+    m.role = m.is_learner ? "learner" : "";
     if (m.endpoint != NULL) {
         m.address = m.endpoint->target;
         take_answers(f, &m);
     }
+    m.used_bytes = m.status != NULL ? used_bytes_of(&m) : 0;
     if (m.metrics != NULL) {
+        const char *version = m.status != NULL ? m.status->version : "";
+        m.product = m.metrics->is_pintle ? "Pintle" : "etcd";
+        m.release = store_view_text(a, m.metrics->is_pintle ? m.metrics->release : version);
         struct local_backups reported = m.metrics->backups;
         reported.directory = store_view_text(a, m.metrics->backup_directory);
         m.backups = local_backups_checked(&reported);
@@ -193,7 +214,17 @@ static struct member_view member_of(struct arena *a, const struct store_facts *f
 
 static int by_name(const void *x, const void *y)
 {
-    return strverscmp(((const struct member_view *)x)->name, ((const struct member_view *)y)->name);
+    const struct member_view *first = x, *second = y;
+    int order = strverscmp(first->name, second->name);
+    return order != 0 ? order : (first->id > second->id) - (first->id < second->id);
+}
+
+static bool is_better_informed(const struct member_view *m, const struct member_view *than)
+{
+    if (than == NULL || m->is_learner != than->is_learner) {
+        return than == NULL || than->is_learner;
+    }
+    return m->status->applied_index > than->status->applied_index;
 }
 
 /* Finds the leader and the best informed member. A leader that is cut off still claims the role for
@@ -213,13 +244,68 @@ static void find_leader(struct store_view *v)
             v->is_led |= m->metrics != NULL && m->metrics->is_leader > 0;
         } else if (m->status->leader_id == m->id && m->status->term == term) {
             v->leader = m;
-        } else if (v->best_informed == NULL ||
-                   m->status->applied_index > v->best_informed->status->applied_index) {
+        } else if (is_better_informed(m, v->best_informed)) {
             v->best_informed = m;
         }
     }
     v->best_informed = v->leader != NULL ? v->leader : v->best_informed;
     v->is_led |= v->leader != NULL;
+}
+
+/* Counts the voters, and finds a lost quorum. A leader claims its role for some seconds after it has
+ * lost the quorum. But voters that do not answer here may also be behind a firewall. So the quorum
+ * of a leader counts as lost only if the leader itself reports no contact with them. */
+static void count_voters(struct store_view *v)
+{
+    const struct metric_facts *leader = v->leader != NULL ? v->leader->metrics : NULL;
+    size_t n_absent = 0;
+    for (struct member_view *m = v->members; m < v->members + v->n_members; m++) {
+        bool is_silent = m->reach == REACH_DOWN || m->reach == REACH_SILENT ||
+                         m->reach == REACH_UNSTARTED || m->reach == REACH_FOREIGN;
+        m->is_absent = is_silent;
+        for (size_t i = 0; leader != NULL && i < leader->n_contacts; i++) {
+            m->is_absent &= leader->contacts[i] != m->id;
+        }
+        if (!m->is_learner && v->facts->n_members > 0) {
+            v->n_voters++;
+            v->n_answering_voters += !is_silent && m->reach != REACH_ASKING;
+            n_absent += m->is_absent;
+        }
+    }
+    v->quorum = v->n_voters > 0 ? v->n_voters / 2 + 1 : 0;
+    v->is_quorum_lost = n_absent + v->quorum > v->n_voters &&
+                        (v->is_leaderless || (leader != NULL && leader->tells_contacts));
+    for (struct member_view *m = v->members; v->is_quorum_lost && m < v->members + v->n_members;
+         m++) {
+        m->is_leaderless = m->status != NULL || m->metrics != NULL;
+    }
+    v->leader = v->is_quorum_lost ? NULL : v->leader;
+    v->is_led &= !v->is_quorum_lost;
+    v->is_leaderless |= v->is_quorum_lost;
+}
+
+/* Takes the newest count of the history, which is the same on all members. A store near its quota
+ * needs that count, and under the alarm also a settled size. */
+static void find_history(struct store_view *v)
+{
+    const struct store_facts *f = v->facts;
+    uint64_t newest_ms = 0;
+    bool has_failed = false;
+    for (const struct endpoint_facts *e = f->endpoints; e < f->endpoints + f->n_endpoints; e++) {
+        has_failed |= e->for_usage.failure != ASKING_OK;
+        if (e->for_usage.answered_ms > newest_ms && !store_view_is_foreign(f, e) &&
+            f->now_ms - e->for_usage.answered_ms <= USAGE_GRACE_MS) {
+            newest_ms = e->for_usage.answered_ms;
+            v->usage = &e->usage;
+        }
+    }
+    EACH_MEMBER (m, v) {
+        v->wants_usage |= m->quota_bytes > 0 && m->used_bytes > QUOTA_WARNING * m->quota_bytes;
+        v->needs_time |= m->status != NULL && m->status->has_quota_alarm && m->metrics != NULL &&
+                         m->quota_bytes > 0 &&
+                         m->metrics->pending_bytes > PENDING_SHARE * m->quota_bytes;
+    }
+    v->needs_time |= v->wants_usage && newest_ms == 0 && !has_failed;
 }
 
 /* Whether the cluster is reached through a port forward or a load balancer. Every endpoint that the
@@ -291,9 +377,12 @@ struct store_view store_view_of(struct arena *a, const struct store_facts *facts
     }
     qsort(v.members, n, sizeof(*v.members), by_name);
     find_leader(&v);
-    v.is_behind_tunnel = v.best_informed != NULL && is_behind_tunnel(facts);
+    count_voters(&v);
+    v.is_behind_tunnel = v.best_informed != NULL && !v.is_leaderless && is_behind_tunnel(facts);
+    find_history(&v);
     judge_bucket(a, &v);
     for (struct member_view *m = v.members; m < v.members + n; m++) {
+        m->is_absent &= !v.is_behind_tunnel;
         if (m->status != NULL && v.leader != NULL) {
             m->lag = lag_of(m->status, v.leader->status);
             v.needs_time |= isnan(m->lag);

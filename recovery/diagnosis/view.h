@@ -13,6 +13,7 @@
 #include "recovery/diagnosis/facts.h"
 
 #define SLOW_SYNC_S 0.05
+#define QUOTA_WARNING 0.8 /* a store is near its quota above this share of it */
 
 /* Whether and how a member answers. summary.c has the names of these values, in this order. */
 enum reach {
@@ -36,13 +37,16 @@ struct member_view {
     const struct metric_facts *metrics;    /* NULL unless they are its own, and current */
     const struct client_facts *clients;    /* NULL unless it is up, and this user may list them */
     bool is_learner, is_leaderless;
+    bool is_absent; /* it does not answer here, and nothing shows that the leader reaches it */
+    const char *product, *release; /* "Pintle" or "etcd", and its release; "" if unknown */
     enum unfit unfit;
-    /* "leader", "follower", "learner", "deposed" (it claims to lead, but in an old term), or "" if
-     * it is unknown. */
+    /* "leader", "follower", "learner", "deposed" (it claims to lead, but in an old term or without
+     * a quorum), or "" if it is unknown. */
     const char *role;
     double quota_bytes; /* 0: it has none, or does not tell */
     /* These are NAN if they are unknown. `lag` counts committed entries that it has not applied. */
     double lag, store_bytes, sync_s, certificate_s, backup_s;
+    double used_bytes; /* what a defragmentation would leave of `store_bytes`; 0 unless it is up */
     size_t n_slow_syncs; /* how many of the newest `syncs_s` in a row are over SLOW_SYNC_S */
     enum bucket_fault bucket_fault;
     struct local_backups backups; /* zeroed unless its metrics report on them */
@@ -53,10 +57,16 @@ struct store_view {
     struct member_view *members; /* sorted by name; without a member list, one for each endpoint */
     size_t n_members;
     const struct member_view *leader; /* NULL: none is up */
-    /* The leader, or else the member with the highest applied index among those that are up. */
+    /* The leader, or else the member with the highest applied index among those that are up. It is
+     * a learner only if no voter is up. */
     const struct member_view *best_informed;
     bool is_led;        /* a member leads, even if only its metrics say so */
-    bool is_leaderless; /* all members that answer say that there is no leader */
+    bool is_leaderless; /* all members that answer say that there is none, or the quorum is lost */
+    bool is_quorum_lost;
+    /* All are 0 without a member list. A voter may answer with only a refusal or its metrics. */
+    size_t n_voters, n_answering_voters, quorum;
+    bool wants_usage; /* a store's data is near its quota, so the fix depends on `usage` */
+    const struct usage_facts *usage; /* the newest count of any endpoint, or NULL */
     /* The cluster has a leader, but none of the URLs that it advertises can be reached from
      * here. */
     bool is_behind_tunnel;

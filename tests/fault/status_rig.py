@@ -4,6 +4,7 @@ import json
 import os
 import re
 import subprocess
+import tempfile
 import threading
 import unittest
 
@@ -42,7 +43,9 @@ def run_on(member, command):
             command = command.replace("/etc/default/pintle", f"{member.volume}.env")
             command = command.replace("/var/lib/pintle", member.data_dir).replace("sudo ", "")
         assert not re.search(r"sudo| /etc/| /var/lib/", command), command
-        subprocess.run(command, shell=True, check=True, env=ENVIRONMENT, stdout=subprocess.DEVNULL)
+        with tempfile.TemporaryDirectory() as folder:  # for a snapshot
+            subprocess.run(command, shell=True, check=True, env=ENVIRONMENT, cwd=folder,
+                           stdout=subprocess.DEVNULL)
 
 
 @contextlib.contextmanager

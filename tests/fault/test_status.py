@@ -3,8 +3,10 @@
 test_status_faults.py has its faults. PINTLE_SECONDS is the length of the test under load.
 """
 import os
+import re
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -34,7 +36,13 @@ class Command(Case):
         done = self.ctl("status")
         head, first, second, *rest = done.stdout.splitlines()
         self.assertEqual((done.returncode, rest), (0, ["", "No faults."]))
-        self.assertEqual(head.split(), "NAME ROLE HEALTH STORE SYNC CERTIFICATE BACKUP".split())
+        self.assertEqual(head.split(),
+                         "NAME ROLE HEALTH STORE SYNC CERTIFICATE BACKUP RELEASE".split())
+        version = subprocess.check_output([PINTLE, "--version"], text=True)
+        release = re.search(r"\(pintle (\S+)\)", version)[1]
+        self.assertEqual([row.split()[-1] for row in (first, second)], [release] * 2)
+        self.assertEqual([(m["product"], m["release"]) for m in self.last["members"]],
+                         [("Pintle", release)] * 2)
         self.assertRegex(first, r"^b\\x1b\[2J +(leader|follower) +serving +\d+ kB ")
         self.assertRegex(second, r"^ü+\.\.\. ")
         self.assertLessEqual(len(second), 100)
@@ -46,6 +54,24 @@ class Command(Case):
         members[2].process.send_signal(signal.SIGSTOP)
         self.wait_fault("unreachable", "m2")
         self.assertEqual([m["reach"] for m in self.last["members"][:2]], ["up", "up"])
+
+    def test_a_command_for_all_members_serves_those_that_answer(self):
+        """It would run into the rig's timeout if it waited for the dead member."""
+        members = self.start(3, "--bcrypt-cost=4")
+        for words in "user add root:pw", "user grant-role root root", "auth enable":
+            self.ctl(*words.split()).check_returncode()
+        dead = next(m for m in members if m.url == self.ctl(
+            "member", "list", "--user=root:pw").stdout.split(", ")[4])
+        live = [member.url for member in members if member is not dead]
+        dead.kill()
+        self.flags = ["--endpoints", live[0], "--user=root:pw", "--command-timeout=1h"]
+        self.wait(lambda report: "leader" in [m["role"] for m in report["members"]], "a leader")
+        self.flags.append("--dial-timeout=8s")
+        for words in ["defrag"], ["endpoint", "hashkv"]:
+            done = self.ctl(*words, "--cluster")
+            self.assertEqual(done.returncode, 1)
+            self.assertCountEqual(re.findall(r"http://[\d.:]+", done.stdout), live)
+            self.assertIn(dead.url, done.stderr)
 
     def test_a_member_that_has_restarted_without_a_quorum_names_the_others(self):
         members = self.start(3)
@@ -114,6 +140,7 @@ class Command(Case):
         self.cluster.start()
         self.wait_healthy()
         self.assertEqual([(m["name"], m["role"]) for m in self.last["members"]], [("m0", "leader")])
+        self.assertRegex(self.ctl("status").stdout, r" etcd 3\.7\.\d+\n")
         member.stop()
         authority = certs.Authority(str(self.cluster.root), "ca")
         cert, key = authority.make("member", days=7)

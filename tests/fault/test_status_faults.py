@@ -78,7 +78,7 @@ class Short(Case):
         a, b, c = self.start(3)
         b.kill()
         c.kill()
-        self.wait_fault("no-leader")
+        self.wait_fault("no-leader", "The quorum is lost: 1 of 3 voters answers")
         self.assertEqual([(m["name"], m["health"]) for m in self.last["members"]],
                          [("m0", "no-leader"), ("m1", "unreachable"), ("m2", "unreachable")])
         for member in b, c:
@@ -108,6 +108,17 @@ class Short(Case):
         fault = self.wait_fault("never-joined", c.peer_url)
         self.assertEqual(fault["member"], "m2")
         wait_for(lambda: self.follow(fault) or True, despite=subprocess.CalledProcessError)
+
+    @causes("same-name")
+    def test_two_members_of_one_name(self):
+        def rename(name):
+            b.stop()
+            b.name, b.founders = name, f"{name}={b.peer_url}"
+            boot(b)
+        a, b = self.start(2)
+        rename(a.name)
+        self.assertIn("another --name", self.wait_fault("same-name", "are named m0")["fix"])
+        rename("other")
 
     @causes("certificate")
     def test_a_certificate_and_a_ca_that_expire(self):
@@ -287,6 +298,21 @@ class OnHosts(Case):
         self.run_printed(self.wait_fault("former-member", c.url)["fix"].split("`")[1])
         c.stop()
         a.run("up", "--erased=c")
+
+    @causes("no-leader")
+    def test_the_learner_of_two_hosts_whose_voter_has_died(self):
+        a, b = self.start_hosts("ab")
+        wait_for(lambda: any(a.url in line for line in b.record()["member"]), "the record of b")
+        a.kill()
+        self.log_in(b)
+        fault = self.wait_fault("no-leader", "The quorum is lost: no voter answers")
+        self.assertIn("`sudo pintle recover`", fault["fix"])
+        self.assertEqual([(m["name"], m["role"], m["health"]) for m in self.last["members"]],
+                         [("a", "", "unreachable"), ("b", "learner", "no-leader")])
+        self.assertEqual(self.last["unchecked"], [])
+        b.stop()
+        b.launch("recover", "--gone=a", "--apply").wait_ready()
+        b.run("up", "--erased=a")
 
     @causes("former-member")
     def test_a_member_that_returns_after_a_restore_with_new_cas(self):

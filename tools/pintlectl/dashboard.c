@@ -42,6 +42,7 @@ struct dashboard {
     struct loop_timer timer; /* first, so that its callback finds the rest */
     struct poller *poller;
     const char *root; /* "/TOKEN/" */
+    int64_t port;     /* of --port; 0: any */
 };
 
 /* Whether a Host header names loopback. Its port is not checked, because a browser that connects
@@ -92,7 +93,8 @@ static void send_state(struct dashboard *d, struct http_exchange *x)
     struct bytes json = {0};
     struct arena *a = xarena_create(ARENA_BYTES);
     const struct store_view view = poller_view(d->poller, a, PATIENCE_MS);
-    bytes_printf(&json, "{\"wall_s\":%" PRId64 ",", view.facts->wall_s);
+    bytes_printf(&json, "{\"wall_s\":%" PRId64 ",\"port\":%" PRId64 ",", view.facts->wall_s,
+                 d->port);
     store_summary_json(&json, &view, store_findings_of(a, &view));
     arena_destroy(&a);
     bytes_add_str(&json, ",");
@@ -160,13 +162,15 @@ int dashboard_run(struct ctl *ctl)
     if ((uint64_t)flag_number(&ctl->flags, OPT_PORT) > UINT16_MAX) {
         ctl_fail(EXIT_BAD_ARGS, "--port must be at most %u", UINT16_MAX);
     }
-    struct dashboard d = {.timer.fire = on_timer, .root = make_root(ctl->arena)};
+    struct dashboard d = {.timer.fire = on_timer,
+                          .root = make_root(ctl->arena),
+                          .port = flag_number(&ctl->flags, OPT_PORT)};
     const struct http_config config = {.http = {.handle = on_request, .arg = &d},
                                        .body_bytes_max = BODY_BYTES_MAX,
                                        .connections_max = CONNECTIONS_MAX};
     struct http_server *server = http_server_create(&config);
     struct err_ctx ec = {{0}};
-    const char *port = str_printf(ctl->arena, "%" PRId64, flag_number(&ctl->flags, OPT_PORT));
+    const char *port = str_printf(ctl->arena, "%" PRId64, d.port);
     if (http_server_bind(server, "127.0.0.1", port, &ec) != OK) {
         ctl_fail(EXIT_ERROR, "%s", ec.text);
     }

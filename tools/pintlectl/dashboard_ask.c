@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/client/metrics_page.h"
 #include "api/fetch/proxy.h"
@@ -84,8 +85,10 @@ static struct status_facts facts_of(const Etcdserverpb__StatusResponse *r)
                                  .term = r->raftterm,
                                  .applied_index = r->raftappliedindex,
                                  .size_bytes = r->dbsize,
+                                 .used_bytes = r->dbsizeinuse,
                                  .quota_bytes = r->dbsizequota,
                                  .is_learner = r->islearner};
+    (void)snprintf(facts.version, sizeof(facts.version), "%s", r->version);
     if (r->header != NULL) {
         facts.cluster_id = r->header->cluster_id;
         facts.member_id = r->header->member_id;
@@ -268,6 +271,10 @@ static bool ask_usage(struct asker *a, struct answer *out, struct failure *f)
         return false;
     }
     insight_usage_json(&out->json, r);
+    double history_bytes = (double)r->total->history_bytes;
+    double counted_bytes = MAX(history_bytes + (double)r->total->live_bytes, 1);
+    out->usage = (struct usage_facts){history_bytes / counted_bytes, (double)r->total->keys,
+                                      MAX(counted_bytes, (double)r->plain_bytes)};
     pintlepb__usage_response__free_unpacked(r, NULL);
     return true;
 }

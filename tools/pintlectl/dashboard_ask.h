@@ -36,6 +36,7 @@ struct answer {
     struct status_facts status;  /* ASK_STATUS */
     struct metric_facts metrics; /* ASK_METRICS */
     struct client_facts clients; /* ASK_CLIENTS */
+    struct usage_facts usage;    /* ASK_USAGE */
 };
 void answer_deinit(struct answer *a);
 

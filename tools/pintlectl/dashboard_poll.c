@@ -13,10 +13,12 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
+#include "base/linked.h"
 #include "base/mem.h"
 #include "base/quote.h"
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "tools/pintle/state/record.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/dashboard_ask.h"
 #include "tools/pintlectl/failure_texts.h"
@@ -70,11 +72,13 @@ struct source {
 struct poller {
     struct conn_options options;
     uint64_t timeout_ns;
-    const char *command; /* how a printed fix calls pintlectl (command_of) */
+    const char *command;     /* how a printed fix calls pintlectl (command_of) */
+    const char *own_command; /* the same with the given endpoints */
     enum endpoint_form endpoint_form;
     bool is_on_host;
-    pthread_mutex_t lock; /* guards all that follows */
-    uint64_t watched_until_ms;
+    struct answer recorded; /* the members in this host's record; its `list` is NULL without one */
+    pthread_mutex_t lock;   /* guards all that follows */
+    uint64_t watched_until_ms, usage_wanted_until_ms;
     uint64_t usage_due_ms;                     /* from then on, any one source may ask for Usage */
     struct source sources[POLLER_SOURCES_MAX]; /* the given ones first */
 };
@@ -122,8 +126,10 @@ static bool may_ask_now(struct poller *p, const struct probe *probe, uint64_t no
     if (is_only_former(probe->source)) {
         return probe->question == ASK_STATUS || probe->question == ASK_METRICS;
     }
+    bool is_wanted = now < p->watched_until_ms ||
+                     (probe->question == ASK_USAGE && now < p->usage_wanted_until_ms);
     if (questions[probe->question].is_costly &&
-        (now >= p->watched_until_ms || !speaks_for_its_member(p, probe->source, now))) {
+        (!is_wanted || !speaks_for_its_member(p, probe->source, now))) {
         return false;
     }
     if (probe->question == ASK_USAGE) {
@@ -292,7 +298,21 @@ static bool lists_members(const struct answer *answer)
     return list != NULL && list->n_members > 0 && list->members[0]->id != 0;
 }
 
-/* The newest member list of the cluster with the greatest weight. */
+/* Whether an endpoint has answered as this member of the recorded cluster, and as a learner. An id
+ * of 0 stands for any member. */
+static bool is_recorded_learner(const struct poller *p, uint64_t id)
+{
+    bool is = false;
+    for (const struct source *s = p->sources; s < p->sources + POLLER_SOURCES_MAX; s++) {
+        const struct status_facts *status = &s->probes[ASK_STATUS].answer.status;
+        is |= status->is_learner && status->cluster_id == p->recorded.cluster_id &&
+              (id == 0 || status->member_id == id);
+    }
+    return is && p->recorded.list != NULL;
+}
+
+/* The newest member list of the cluster with the greatest weight. A learner refuses to list the
+ * members, so if only learners answer, the list is the one in this host's record. */
 static const struct answer *best_list(const struct poller *p)
 {
     const struct source *best = NULL;
@@ -309,7 +329,39 @@ static const struct answer *best_list(const struct poller *p)
             best = s;
         }
     }
-    return best != NULL ? &best->probes[ASK_MEMBERS].answer : NULL;
+    return best != NULL                ? &best->probes[ASK_MEMBERS].answer
+           : is_recorded_learner(p, 0) ? &p->recorded
+                                       : NULL;
+}
+
+/* The members in the record of this host, in the form of an answer that is never freed. */
+static struct answer read_recorded(struct arena *a)
+{
+    struct host_record record = {0};
+    struct answer answer = {0};
+    struct err_ctx ec = {{0}};
+    if (host_record_load(a, host_record_default_dir(a), &record, &ec) != OK ||
+        record.members == NULL) {
+        return answer; /* local_host_find has warned of an unusable record */
+    }
+    answer.cluster_id = record.cluster_id;
+    answer.list = xarena_calloc(a, 1, sizeof(*answer.list));
+    answer.list->members = xarena_calloc(a, RECORD_MEMBERS_MAX, sizeof(Etcdserverpb__Member *));
+    LINKED_EACH (known, record.members) {
+        char **urls = xarena_calloc(a, 2, sizeof(*urls));
+        urls[0] = text_field(known->peer_url);
+        urls[1] = text_field(known->client_url);
+        Etcdserverpb__Member *m = xarena_alloc(a, sizeof(*m));
+        *m = (Etcdserverpb__Member){.id = known->id,
+                                    .name = text_field(known->name),
+                                    .n_peerurls = 1,
+                                    .peerurls = &urls[0],
+                                    .n_clienturls = urls[1][0] != '\0',
+                                    .clienturls = &urls[1]};
+        answer.list->members[answer.list->n_members++] = m;
+        bytes_add(&answer.urls, urls[1], m->n_clienturls > 0 ? strlen(urls[1]) + 1 : 0);
+    }
+    return answer;
 }
 
 /* Returns the start of the pintlectl commands that `status` prints as fixes. They have to connect
@@ -337,14 +389,19 @@ static const char *command_of(const struct ctl *ctl)
     return command;
 }
 
-static enum endpoint_form endpoint_form_of(const struct ctl *ctl)
+/* The start of a command that asks the same endpoints as this run. */
+static const char *own_command_of(const struct poller *p, const struct ctl *ctl)
 {
-    if (str_or(getenv("ETCDCTL_ENDPOINTS"), "")[0] != '\0') {
-        return FORM_VARIABLE;
-    }
-    bool is_given =
+    struct arena *a = ctl->arena;
+    bool names_endpoints =
         flag(&ctl->flags, OPT_ENDPOINTS)->given || flag(&ctl->flags, OPT_DISCOVERY_SRV)->given;
-    return is_given || ctl->uses_host ? FORM_FLAG : FORM_DEFAULT;
+    const char *command = p->command;
+    for (const struct source *s = p->sources;
+         names_endpoints && s < p->sources + POLLER_SOURCES_MAX && s->is_given; s++) {
+        command = str_printf(a, "%s%s%s", command, s == p->sources ? " --endpoints " : ",",
+                             shell_word(a, s->target));
+    }
+    return command;
 }
 
 static void check_arguments(const struct ctl *ctl)
@@ -369,13 +426,16 @@ struct poller *poller_start(const struct ctl *ctl)
     p->options = *options;
     p->timeout_ns = (uint64_t)flag_number(&ctl->flags, OPT_COMMAND_TIMEOUT);
     p->command = command_of(ctl);
-    p->endpoint_form = endpoint_form_of(ctl);
+    p->endpoint_form =
+        str_or(getenv("ETCDCTL_ENDPOINTS"), "")[0] != '\0' ? FORM_VARIABLE : FORM_FLAG;
+    p->recorded = ctl->host.endpoints != NULL ? read_recorded(ctl->arena) : p->recorded;
     p->is_on_host = ctl->uses_host;
     pthread_mutex_init(&p->lock, NULL);
     pthread_mutex_lock(&p->lock);
     for (size_t i = 0; i < MIN(options->n_endpoints, POLLER_GIVEN_MAX); i++) {
         source_of(p, options->endpoints[i])->is_given = true;
     }
+    p->own_command = own_command_of(p, ctl);
     pthread_mutex_unlock(&p->lock);
     return p;
 }
@@ -500,6 +560,7 @@ struct store_view poller_view(struct poller *p, struct arena *a, uint64_t patien
         facts->n_members = MIN(list->list->n_members, POLLER_MEMBERS_MAX);
         for (size_t i = 0; i < facts->n_members; i++) {
             members[i] = listed_of(a, list->list->members[i]);
+            members[i].is_learner |= list == &p->recorded && is_recorded_learner(p, members[i].id);
         }
     }
     for (const struct source *s = p->sources; s < p->sources + POLLER_SOURCES_MAX; s++) {
@@ -514,13 +575,17 @@ struct store_view poller_view(struct poller *p, struct arena *a, uint64_t patien
                                         .for_list = asking_of(a, &s->probes[ASK_MEMBERS]),
                                         .for_metrics = asking_of(a, &s->probes[ASK_METRICS]),
                                         .for_clients = asking_of(a, &s->probes[ASK_CLIENTS]),
+                                        .for_usage = asking_of(a, &s->probes[ASK_USAGE]),
+                                        .usage = s->probes[ASK_USAGE].answer.usage,
                                         .status = s->probes[ASK_STATUS].answer.status,
                                         .metrics = s->probes[ASK_METRICS].answer.metrics,
                                         .clients = s->probes[ASK_CLIENTS].answer.clients};
         }
     }
+    const struct store_view view = store_view_of(a, facts);
+    p->usage_wanted_until_ms = view.wants_usage ? facts->now_ms + WATCHED_MS : 0;
     pthread_mutex_unlock(&p->lock);
-    return store_view_of(a, facts);
+    return view;
 }
 
 /* ---- JSON; the lock is held ---- */
@@ -566,7 +631,9 @@ void poller_json(struct poller *p, struct bytes *out)
     pthread_mutex_lock(&p->lock);
     uint64_t now = now_ms();
     p->watched_until_ms = now + WATCHED_MS;
-    bytes_printf(out, "\"now_ms\":%" PRIu64 ",\"list\":", now);
+    bytes_printf(out, "\"now_ms\":%" PRIu64 ",\"command\":", now);
+    quote_json(out, slice_str(p->own_command));
+    bytes_add_str(out, ",\"list\":");
     add_answer(out, best_list(p));
     bytes_add_str(out, ",\"sources\":[");
     const char *separator = "";

@@ -32,9 +32,9 @@ void poller_follow_members(struct poller *p);
  * last status is older than `patience_ms` counts as silent. */
 struct store_view poller_view(struct poller *p, struct arena *a, uint64_t patience_ms);
 
-/* Append the fields "now_ms", "list" and "sources" of the type State in page/state.js. The requests
+/* Append the fields "now_ms", "command", "list" and "sources" of the type State in page/state.js. The requests
  * that are expensive for a member, Top and Usage, are made only while this is called regularly,
- * that is, while somebody has the page open. */
+ * that is, while somebody has the page open. Usage is also asked for while the views need it. */
 void poller_json(struct poller *p, struct bytes *out);
 
 #endif

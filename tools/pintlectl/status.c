@@ -18,14 +18,14 @@
  * disk. */
 #define SAMPLING_MS 3000U
 #define LOOK_EVERY_MS 25U
-#define NAME_BYTES_MAX 29U /* keeps the widest row within 100 columns */
+#define NAME_BYTES_MAX 29U /* keeps a usual row within 100 columns */
 #define TEXT_COLUMNS 3U
 #define ARENA_BYTES 4096U
 #define DURATION_MAX_S 1e15 /* fits an integer, whatever a member reports */
 #define NS_PER_MS 1000000U
 
 static const char *const head[] = {"name", "role",        "health", "store",
-                                   "sync", "certificate", "backup"};
+                                   "sync", "certificate", "backup", "release"};
 
 /* Polls until no outstanding answer could change the diagnosis, or the time is up, and returns the
  * view of that moment. It lives in *arena. */
@@ -81,6 +81,9 @@ static void fill_row(struct arena *a, const char **row, const struct member_view
     row[6] = isnan(m->backup_s) ? "-"
              : m->backup_s == 0 ? "none"
                                 : duration_cell(a, wall_s - m->backup_s);
+    row[7] = str_eq(m->product, "etcd") ? str_trim(a, str_printf(a, "etcd %s", m->release))
+             : m->release[0] != '\0'    ? m->release
+                                        : "-";
 }
 
 /* Each member's spans are listed apart, since a restore reads the directory of one host. */

@@ -5,8 +5,10 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <math.h>
 #include <stdlib.h>
 
+#include "base/string_list.h"
 #include "base/text.h"
 #include "recovery/diagnosis/summary.h"
 
@@ -30,6 +32,9 @@
 #define SPAN(n, from, to)                                                                          \
     LOCAL("span_start_timestamp_seconds{span=\"" #n "\"} " #from)                                  \
     LOCAL("span_end_timestamp_seconds{span=\"" #n "\"} " #to)
+#define CONTACT(id, is) "etcd_network_active_peers{Local=\"a\",Remote=\"" #id "\"} " #is "|"
+#define ALARM "!memberID:10 alarm:NOSPACE|"
+#define UP "pintle_certificate_renewal_enabled 1|"
 #define HAS(fault) BUCKET("fault{fault=\"" fault "\"} 1|")
 
 /* The cluster has the members a and b, and a leads. A row gives what differs at their endpoints, and
@@ -41,6 +46,8 @@ static const struct {
     {"all is well", {"", ""}, ""},
     {"the newer term wins", {"!alarm:NOSPACE", "leader 11|term 3"}, ""},
     {"no leader", {"leader 0|!etcdserver: no leader", "leader 0"}, ":no-leader "},
+    {"a leader without its followers", {CONTACT(b, 0), "failure 1"}, ":no-leader b:unreachable "},
+    {"one that still reaches them", {CONTACT(b, 1), "failure 1"}, "b:unreachable "},
     {"one member without it", {"", "leader 0"}, "b:cut-off "},
     {"an answer at the limit", {"", "age 2500"}, ""},
     {"an old answer is none", {"", "age 2501"}, "b:unreachable "},
@@ -94,6 +101,18 @@ static const struct {
     {"an error that is not known", {"", "!something new"}, "b:repair "},
     {"a store at the warning", {"", "size 800000"}, ""},
     {"a larger one", {"", "size 800001"}, ":quota-near "},
+    {"its history is awaited",
+     {"usage_age 9000", "size 800001|usage_age 9000"},
+     "wait :quota-near "},
+    {"unless it is refused",
+     {"usage_age 9000|usage_failure 3", "size 800001|usage_age 9000"},
+     ":quota-near "},
+    {"or free pages fill it",
+     {"usage_age 9000", "size 800001|used 1|usage_age 9000"},
+     ":quota-near "},
+    {"a commit is awaited under the alarm",
+     {ALARM "pintle_store_pending_bytes 50001", ""},
+     "wait :quota-reached "},
     {"one without a quota", {"", "size 800001|quota -1"}, ""},
 
     {"syncs at the limit", {"", "sync 0.05|sync 0.05|sync 0.05"}, ""},
@@ -109,6 +128,7 @@ static const struct {
     {"no end", {UNTIL(9.2e18), ""}, ""},
 
     {"history grows", {GROWN, ""}, ":no-compaction "},
+    {"a dead member comes first", {GROWN, "failure 1"}, "b:unreachable :no-compaction "},
     {"in a small store", {GROWN USED(250000), ""}, ""},
     {"keys grow", {GROWN KEYS(1001), ""}, ""},
     {"the leader will compact", {GROWN "pintle_auto_compaction_enabled 1", ""}, ""},
@@ -161,6 +181,7 @@ static void set(struct endpoint_facts *e, const char *name, double value)
                    {"commit", &s->commits[0].index},
                    {"revision", (uint64_t *)&s->revision},
                    {"size", (uint64_t *)&s->size_bytes},
+                   {"used", (uint64_t *)&s->used_bytes},
                    {"quota", (uint64_t *)&s->quota_bytes}};
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         if (str_eq(name, numbers[i].name)) {
@@ -183,6 +204,14 @@ static void set(struct endpoint_facts *e, const char *name, double value)
         e->since_ms = NOW_MS - (uint64_t)value;
     } else if (str_eq(name, "clients_age")) {
         e->for_clients.answered_ms = NOW_MS - (uint64_t)value;
+    } else if (str_eq(name, "usage_age")) {
+        e->for_usage.answered_ms = NOW_MS - (uint64_t)value;
+    } else if (str_eq(name, "usage_failure")) {
+        e->for_usage.failure = (enum asking_failure)value;
+    } else if (str_eq(name, "history")) {
+        e->usage.history_share = value;
+    } else if (str_eq(name, "learner")) {
+        s->is_learner = true;
     } else if (str_eq(name, "former")) {
         e->former = e->target;
         e->is_only_former = value > 0;
@@ -200,7 +229,7 @@ static void set(struct endpoint_facts *e, const char *name, double value)
 
 static struct endpoint_facts endpoint_of(struct arena *a, size_t i, const char *items)
 {
-    const char *url = STRINGS("a", "b", "x")[i];
+    const char *url = STRINGS("a", "b", "x", "y", "z")[i];
     const struct asking answered = {NOW_MS, ASKING_OK, ""};
     struct endpoint_facts e = {url,
                                i < 2 ? url : "",
@@ -209,6 +238,8 @@ static struct endpoint_facts endpoint_of(struct arena *a, size_t i, const char *
                                .for_list = answered,
                                .for_metrics = answered,
                                .for_clients = answered,
+                               .for_usage = answered,
+                               .usage = {NAN, 10, 1e6},
                                .status = {.asked_ms = NOW_MS - 1,
                                           .cluster_id = 1,
                                           .member_id = 10 + i,
@@ -353,19 +384,250 @@ static void a_store_near_its_quota_gets_the_remedy_of_its_mode(void **state)
     }
 }
 
-static void a_quota_alarm_names_its_member_and_a_fix_that_fits(void **state)
+/* Here each endpoint is that of a listed member, and a leads. `words` must be in the title, the
+ * detail or the fix of the first finding of that kind. */
+static const struct {
+    const char *claim, *endpoints[6], *kind, *words, *commands;
+} fixes[] = {
+#define FULL "size 990000|revision 7|"
+#define DOWN "failure 1"
+#define AT_A "ctl --endpoints a "
+#define DISCARD                                                                                    \
+    AT_A "snapshot save before-compaction-$(date +%s).db; " AT_A                                   \
+         "compaction --physical --command-timeout 10m 7; "
+#define DEFRAG "defrag --command-timeout 1h"
+#define DISARM AT_A "alarm disarm"
+#define RESTART(line)                                                                              \
+    "echo " line " | sudo tee -a /etc/default/pintle; sudo systemctl restart pintle"
+#define LOOK "sudo journalctl -u pintle -n 50; sudo systemctl restart --no-block pintle"
+    {"room", {ALARM "size 63000"}, "quota-reached", "a had reached", DISARM},
+    {"no quota any more", {ALARM FULL "quota -1"}, "quota-reached", "there is room", DISARM},
+    {"a removed member's alarm",
+     {"!memberID:255 alarm:NOSPACE"},
+     "quota-reached",
+     "the removed member ff",
+     DISARM},
+    {"an absent member's alarm",
+     {"!memberID:12 alarm:NOSPACE", "", DOWN},
+     "quota-reached",
+     "may return with x",
+     DISARM},
+    {"writes that the file lacks yet",
+     {ALARM "size 9|revision 7|" USED(9) "pintle_store_pending_bytes 9e5"},
+     "quota-reached",
+     "a has reached its quota of 1.0 MB",
+     DISCARD AT_A DEFRAG " --cluster; " DISARM},
+    {"free pages",
+     {ALARM FULL "used 800000"},
+     "quota-reached",
+     "keeps all revisions",
+     AT_A DEFRAG " --cluster; " DISARM},
+    {"old revisions",
+     {FULL "history 0.2"},
+     "quota-near",
+     "take 20%",
+     DISCARD AT_A DEFRAG " --cluster"},
+    {"with a member down",
+     {ALARM FULL "history 0.5", DOWN, FULL},
+     "quota-reached",
+     "take 50%",
+     DISCARD "ctl --endpoints a,x " DEFRAG "; " DISARM},
+    {"with a disk that hangs",
+     {FULL "used 1", "pintle_member_unfit{cause=\"disk\"} 1", ""},
+     "quota-near",
+     "Free pages",
+     "ctl --endpoints a,x " DEFRAG},
+    {"without a leader",
+     {ALARM FULL "leader 0", DOWN, DOWN},
+     "quota-reached",
+     "needs a leader",
+     ""},
+    {"live keys",
+     {ALARM FULL "history 0.19"},
+     "quota-reached",
+     "`" AT_A "usage`",
+     RESTART("ETCD_QUOTA_BACKEND_BYTES=2097152") "; " DISARM},
+    {"a count from before the compaction",
+     {UP FULL "history 0.9|" COMPACTED(7, 1)},
+     "quota-near",
+     "Live keys",
+     "sudo pintle up --quota-backend-bytes=2097152"},
+    {"a count from before a deletion",
+     {FULL "history 0|" KEYS(7)},
+     "quota-near",
+     "If live keys fill it",
+     DISCARD AT_A DEFRAG " --cluster"},
+    {"one from before the growth",
+     {FULL "history 0|" FORM(990000, 1.3e6)},
+     "quota-near",
+     "If live keys fill it",
+     DISCARD AT_A DEFRAG " --cluster"},
+    {"live keys, and no voter to spare",
+     {ALARM FULL "history 0", DOWN, ""},
+     "quota-reached",
+     "first mend b",
+     AT_A "usage"},
+    {"a smaller quota",
+     {"!memberID:11 alarm:NOSPACE", "quota 5000|size 5000"},
+     "quota-reached",
+     "To give b the same",
+     RESTART("ETCD_QUOTA_BACKEND_BYTES=1000000") "; " DISARM},
+
+    {"a restart with one of three down", {GROWN, DOWN, ""}, "no-compaction", "first mend b", ""},
+    {"with one of five",
+     {GROWN, DOWN, "", "", ""},
+     "no-compaction",
+     "one host after the other",
+     RESTART("ETCD_AUTO_COMPACTION_RETENTION=8h")},
+    {"with a learner down",
+     {GROWN, "", "", DOWN "|learner 1"},
+     "no-compaction",
+     "",
+     RESTART("ETCD_AUTO_COMPACTION_RETENTION=8h")},
+    {"with a voter that only we cannot reach",
+     {GROWN CONTACT(b, 1), DOWN, ""},
+     "no-compaction",
+     "",
+     RESTART("ETCD_AUTO_COMPACTION_RETENTION=8h")},
+    {"a learner's restart",
+     {FORM(1e5, 1e6), DOWN, "", FORM(1e6, 1e6) "learner 1"},
+     "uncompressed",
+     "its host",
+     RESTART("ETCD_COMPRESS_VALUES=true") "; ctl --endpoints y " DEFRAG},
+    {"a voter's", {FORM(1e5, 1e6), DOWN, FORM(1e6, 1e6)}, "uncompressed", "first mend b", ""},
+    {"a certificate that can wait",
+     {UP UNTIL(10000001), DOWN, ""},
+     "certificate",
+     "first mend b",
+     "sudo journalctl -u pintle -g certificate"},
+    {"one that cannot",
+     {UP UNTIL(1), DOWN, ""},
+     "certificate",
+     "new certificates",
+     "sudo journalctl -u pintle -g certificate; sudo systemctl restart pintle"},
+    {"a mount",
+     {REPORTS LOCAL("none_usable 1"), DOWN, ""},
+     "no-backup",
+     "first mend b",
+     "sudo journalctl -u pintle -g backup"},
+
+    {"a learner has no hash",
+     {"!alarm:CORRUPT", "learner 1"},
+     "corrupt",
+     "one hash",
+     AT_A "endpoint hashkv; " DISARM},
+    {"nor has a dead member",
+     {"!alarm:CORRUPT", DOWN, ""},
+     "corrupt",
+     "compared or removed b",
+     "ctl --endpoints a,x endpoint hashkv"},
+    {"no data is set aside without a quorum",
+     {"leader 0", "cluster 2|!repair of cluster (x): y"},
+     "other-cluster",
+     "needs a leader",
+     ""},
+
+    {"one of three",
+     {CONTACT(b, 0) CONTACT(c, 0), DOWN, DOWN},
+     "no-leader",
+     "lost: 1 of 3 voters answers",
+     ""},
+    {"learners do not count",
+     {"leader 0", "leader 0", DOWN, DOWN, "leader 0|learner 1"},
+     "no-leader",
+     "lost: 2 of 4 voters answer ",
+     ""},
+    {"all answer", {"leader 0", "leader 0"}, "no-leader", "Check that the voters reach", ""},
+    {"the last of two hosts",
+     {DOWN, UP "learner 1|!this member is unfit: it has no contact with a leader"},
+     "no-leader",
+     "`sudo pintle recover`",
+     ""},
+    {"plain HTTP",
+     {"", DOWN, ""},
+     "unreachable",
+     "Check its host and the network. If the member",
+     LOOK},
+    {"a failed handshake", {"", DOWN "|metrics_failure 4", ""}, "unreachable", "--cacert", LOOK},
+    {"a lost host", {UP, DOWN, ""}, "unreachable", "--replace --name b", LOOK},
+    {"a closed port",
+     {UP CONTACT(b, 1), DOWN, ""},
+     "unreachable",
+     "its client port. If the member",
+     LOOK},
+};
+
+static struct store_view *view_of_members(struct arena *a, const char *const *items)
 {
-    const char *const alarms[][4] = {
-        {"!memberID:11 alarm:NOSPACE", "", "b has reached its quota of 1.0 MB", "old revisions"},
-        {"!memberID:11 alarm:NOSPACE", "quota 5000", "b has reached", "Give b the same"},
-        {"!memberID:255 alarm:NOSPACE", "", "the removed member ff", "has stayed"},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(alarms); i++) {
-        const struct store_finding *f =
-            store_findings_of(*state, view_of(*state, STRINGS(alarms[i][0], alarms[i][1])));
-        assert_non_null(strstr(f->title, alarms[i][2]));
-        assert_non_null(strstr(f->fix, alarms[i][3]));
+    size_t n = string_list_count(items);
+    struct endpoint_facts *endpoints = xarena_calloc(a, n, sizeof(*endpoints));
+    struct listed_member *members = xarena_calloc(a, n, sizeof(*members));
+    for (size_t i = 0; i < n; i++) {
+        endpoints[i] = endpoint_of(a, i, items[i]);
+        const char *url = endpoints[i].advertised = endpoints[i].target;
+        members[i] = (struct listed_member){10 + i, url, "", string_list_with(a, NULL, url),
+                                            endpoints[i].status.is_learner};
+        endpoints[i].usage = endpoints[0].usage;
     }
+    struct store_facts *facts = xarena_alloc(a, sizeof(*facts));
+    *facts =
+        (struct store_facts){NOW_MS, WALL_S, 2500, endpoints, n, 1, members, n, .command = "ctl"};
+    struct store_view *view = xarena_alloc(a, sizeof(*view));
+    *view = store_view_of(a, facts);
+    return view;
+}
+
+static const struct store_finding *finding_of(struct arena *a, const struct store_view *view,
+                                              const char *kind)
+{
+    const struct store_finding *f = store_findings_of(a, view);
+    while (f != NULL && !str_eq(f->kind, kind)) {
+        f = f->next;
+    }
+    return f;
+}
+
+static void each_fix_fits_its_state(void **state)
+{
+    for (size_t i = 0; i < ARRAY_LEN(fixes); i++) {
+        const struct store_finding *f =
+            finding_of(*state, view_of_members(*state, fixes[i].endpoints), fixes[i].kind);
+        const char *text =
+            f != NULL ? str_printf(*state, "%s %s %s", f->title, f->detail, f->fix) : "";
+        const char *commands = f != NULL ? str_join(*state, f->commands, "; ") : "no finding";
+        if (strstr(text, fixes[i].words) == NULL || !str_eq(commands, fixes[i].commands)) {
+            fail_msg("%s: %s\n%s", fixes[i].claim, text, commands);
+        }
+    }
+}
+
+static void of_two_members_with_one_name_the_lesser_is_removed(void **state)
+{
+    const char *const cases[][4] = {
+        {"", "", "", AT_A "member remove b"},
+        {"failure 1|leader 11", "leader 11", "leader 11", "ctl --endpoints b member remove a"},
+        {"", "", DOWN, ""}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct store_view *view =
+            view_of_members(*state, STRINGS(cases[i][0], cases[i][1], cases[i][2]));
+        view->members[1].name = "a";
+        ((struct store_facts *)(uintptr_t)view->facts)->is_on_host = true;
+        const struct store_finding *f = finding_of(*state, view, "same-name");
+        assert_string_equal(f->title, "2 members are named a");
+        assert_string_equal(str_join(*state, f->commands, "; "), cases[i][3]);
+        assert_null(f->next);
+    }
+}
+
+static void each_member_has_its_release(void **state)
+{
+    const struct store_view *view = view_of_members(
+        *state, STRINGS("pintle_build_info{build_id=\"1\",commit=\"c\",release=\"0.8.3\\n\"} 1",
+                        DOWN "|learner 1"));
+    assert_string_equal(view->members[0].release, "0.8.3\\n");
+    assert_string_equal(view->members[1].release, "");
+    assert_string_equal(view->members[1].role, "learner");
+    assert_int_equal(view->n_voters, 1);
 }
 
 static void a_learner_that_refuses_the_login_has_its_own_fix(void **state)
@@ -427,7 +689,9 @@ int main(void)
         cmocka_unit_test(no_host_is_told_to_join_its_own_cluster),
         cmocka_unit_test(turning_on_compaction_discards_no_recent_history),
         cmocka_unit_test(a_store_near_its_quota_gets_the_remedy_of_its_mode),
-        cmocka_unit_test(a_quota_alarm_names_its_member_and_a_fix_that_fits),
+        cmocka_unit_test(each_fix_fits_its_state),
+        cmocka_unit_test(of_two_members_with_one_name_the_lesser_is_removed),
+        cmocka_unit_test(each_member_has_its_release),
         cmocka_unit_test(a_learner_that_refuses_the_login_has_its_own_fix),
         cmocka_unit_test(a_members_own_url_comes_before_a_shared_one),
         cmocka_unit_test(an_address_in_a_command_is_one_word),
