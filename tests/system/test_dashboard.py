@@ -1,10 +1,13 @@
 """pintlectl dashboard: its server, and its page in Chromium.
 
-With PINTLE_KILLS=N, N leaders are killed, and each must show within 3 s.
+With PINTLE_KILLS=N, N leaders are killed, and each must show within 3 s. PINTLE_PICTURES names a
+folder for screenshots.
 """
+import base64
 import http.client
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -23,6 +26,7 @@ from test_client_connections import CLEAN, Tunnels
 
 CTL = f"{BINARY_DIR}/bin/pintlectl"
 KILLS = int(os.environ.get("PINTLE_KILLS", 0))
+PICTURES = os.environ.get("PINTLE_PICTURES")
 SHOWN_WITHIN_S = 3
 MARKUP = "<img src=x onerror=window.ran=1>"
 SECRET = "the-value-of-a-key"
@@ -238,6 +242,46 @@ class Page(Case):
     def wait_cell(self, member, column, text):
         self.wait(lambda: self.rows()[member.name][column] == text, f"{member.name}: {text}")
 
+    def picture(self, name, width=1280, scheme="light"):
+        if PICTURES:
+            self.browser.look(width, 100, scheme)
+            self.browser.look(width, self.browser.evaluate("document.body.offsetHeight"), scheme)
+            pathlib.Path(PICTURES, f"{name}.png").write_bytes(self.browser.picture())
+            self.browser.look(1280)
+
+    def fault(self, title, fix=""):
+        """Waits for the fault with these words, and returns its commands."""
+        script = """[...document.querySelectorAll('.fault')].map(fault => [
+            fault.querySelector('h2').textContent, fault.textContent,
+            [...fault.querySelectorAll('code')].map(code => code.textContent)])"""
+        return self.wait(lambda: [commands for head, text, commands in self.browser.evaluate(script)
+                                  if title in head and fix in text], f"{title}: {fix}")[0]
+
+    def follow(self, commands, host=None):
+        """Runs printed commands. The member `host` stands in for a unit and its settings."""
+        for command in commands:
+            if found := re.fullmatch(r"echo ETCD_(\w+)=(\S+) \| sudo tee -a /etc/default/pintle",
+                                     command):
+                host.flags.append(f"--{found[1].lower().replace('_', '-')}={found[2]}")
+            elif re.fullmatch(r"sudo systemctl restart (--no-block )?pintle", command):
+                host.stop() if host.alive() else None
+                host.launch()
+                if "--no-block" not in command:
+                    host.wait_ready()
+            elif found := re.fullmatch(r"sudo journalctl -u pintle (?:-n \d+|-g (\S+))", command):
+                self.assertIn(found[1] or "level", host.log())
+            else:
+                self.assertRegex(command, r"^pintlectl ")
+                subprocess.run(command.replace("pintlectl", CTL, 1), shell=True, check=True,
+                               cwd=self.cluster.root, timeout=120, stdout=subprocess.DEVNULL)
+
+    def fill(self, member, key_of):
+        """Puts values that do not compress, until the alarm is raised."""
+        with self.assertRaisesRegex(Refused, "database space exceeded"):
+            for i in range(1000):
+                member.call("kv/put", key=b64(key_of(i)),
+                            value=base64.b64encode(os.urandom(100_000)).decode())
+
     def leader(self):
         return self.wait(lambda: next((member for member in self.cluster.members
                                        if self.rows()[member.name]["Role"] == "Leader"), None),
@@ -274,8 +318,15 @@ class Page(Case):
             self.wait_text("#verdict", "Healthy")
         self.kill_the_leader()
         self.leader().kill()
-        self.wait_text("#faults", "The cluster has no leader")
+        self.wait_text("#faults", "The quorum is lost: 1 of 3 voters answers")
         self.wait_text("#members", "Unhealthy: no-leader")
+        self.assertNotIn("--cacert", self.browser.text("#faults"))
+        self.picture("quorum-lost")
+        for member in members:
+            if not member.alive():
+                self.follow(self.fault(f"{member.name} is unreachable"), member)
+        self.wait_text("#verdict", "Healthy")
+        self.picture("healthy", scheme="dark")
 
     def test_a_hung_member_holds_up_nothing_and_old_data_goes(self):
         members = self.start(3)
@@ -294,6 +345,8 @@ class Page(Case):
         self.dashboard.process.send_signal(signal.SIGSTOP)
         self.wait_text("#verdict", "Disconnected")
         self.assertEqual(self.browser.texts(".card"), [])
+        self.assertEqual(self.browser.texts("code"),
+                         [f"pintlectl --endpoints {members[0].url} dashboard"])
         self.dashboard.process.send_signal(signal.SIGCONT)
         self.wait_text("#verdict", "Healthy")
 
@@ -330,6 +383,10 @@ class Page(Case):
         for words in ("user add root:pw", "user grant-role root root", "user add kim:pw",
                       "auth enable"):
             ctl(member, *words.split())
+        self.open(member)
+        self.wait_text("#summary", "2 of 2")
+        self.wait_text("#faults", "user name is empty")
+        self.picture("no-user")
         self.open(member, "--user", "kim:wrong")
         self.wait_text("#faults", "authentication failed")
         self.open(member, "--user", "kim:pw")
@@ -340,31 +397,147 @@ class Page(Case):
         self.wait_text("#faults", "runs, but gives no status")
 
     def test_faults_come_with_a_fix_that_works(self):
-        member, = self.start(1, "--quota-backend-bytes", "1000000", "--snapshot-schedule", "1s")
+        member, = self.start(1, "--quota-backend-bytes", "2000000", "--snapshot-schedule", "1s")
         self.open(member)
         self.wait_text("#backups", "Saved")
-        with self.assertRaisesRegex(Refused, "database space exceeded"):
-            while True:
-                put(member, "/big/a/b", "x" * 100000)
-        self.wait_text("#faults", "has reached its quota of 1.0 MB")
+        self.fill(member, lambda i: f"/big/live/{i}")
         self.wait_text("#alarms", "Raised")
-        for command in self.browser.texts("#faults code"):
-            if "sudo" not in command:  # those are for the host, against the lack of compaction
-                subprocess.run([CTL, *command.split()[1:]], check=True)
+        member.defragment()
+        *raising, disarming = self.fault("has reached its quota of 2.0 MB", "Live keys fill it")
+        self.picture("live-keys")
+        self.follow(raising, member)
+        self.assertEqual(self.fault("had reached its quota", "Only the alarm"), [disarming])
+        self.picture("room")
+        self.follow([disarming])
         self.wait_text("#verdict", "Healthy")
-        put(member, "a")
+        for _ in range(60):
+            put(member, "a")
+        self.follow(self.fault("grows without compaction"), member)
+        self.wait_text("#verdict", "Healthy")
 
         folder = member.data_dir / "backups"
         folder.rename(member.data_dir / "moved")
         folder.touch()
-        self.wait_text("#faults", "m0 has no usable backup")
+        commands = self.fault("m0 has no usable backup")
+        folder.unlink()
+        self.follow(commands, member)
+        self.wait_text("#verdict", "Healthy")
 
         ctl(member, "member", "add", "new", "--learner",
             f"--peer-urls=http://127.0.0.1:{free_port()}")
-        self.wait_text("#faults", "has never started")
-        removal, = (text for text in self.browser.texts("#faults code") if "member remove" in text)
-        subprocess.run([CTL, *removal.split()[1:]], check=True)
+        commands = self.fault("has never started")
+        self.wait_text("#summary", "1 of 1a quorum is 1")
+        self.follow(commands)
         self.wait(lambda: list(self.rows()) == ["m0"], "the removal")
+
+    def test_the_fixes_work_with_a_member_down(self):
+        members = self.start(3, "--quota-backend-bytes=4000000", "--auto-defrag=false")
+        listed = members[0].call("cluster/member/list")["members"][0]["peerURLs"]
+        dead, member, _ = sorted(members, key=lambda m: [m.peer_url] != listed)
+        self.open(dead)
+        self.wait_text("#verdict", "Healthy")
+        self.fill(member, lambda i: f"/big/live/{i}")
+        dead.kill()
+        self.wait_cell(dead, "Health", "Unreachable")
+        self.leader()
+        listing = self.fault("has reached its quota", f"first mend {dead.name}")
+        self.picture("down-live-keys")
+        self.follow(listing)
+        wait_for(lambda: member.call("kv/deleterange", key=b64("/big/"), range_end=b64("/big0")),
+                 despite=Refused)
+        saving, compacting, *rest = self.fault("has reached its quota", "Old revisions take")
+        self.picture("down-old-revisions")
+        self.picture("down-old-revisions-narrow", 390, "dark")
+        self.follow([saving, compacting])
+        self.assertEqual(len(list(self.cluster.root.glob("before-compaction-*.db"))), 1)
+        self.assertEqual(self.fault("has reached its quota", "Free pages"), rest)
+        self.follow(rest)
+        self.wait_text("#verdict", "1 fault")
+        put(member, "a")
+
+        member.call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT",
+                    memberID=member.call("maintenance/status")["header"]["member_id"])
+        self.follow(self.fault("Alarm CORRUPT", f"compared or removed {dead.name}"))
+        self.follow(self.fault(f"{dead.name} is unreachable"), dead)
+        self.follow(self.fault("Alarm CORRUPT", "one hash"))
+
+        def follow_what_is_left():
+            """The member that was down has not been defragmented."""
+            if "Free pages" in self.browser.text("#faults"):
+                self.follow(self.fault("quota", "Free pages"))
+            return self.browser.text("#verdict") == "Healthy"
+        self.wait(follow_what_is_left, "no fault")
+        put(dead, "a")
+
+    def press(self, key, code):
+        for kind in "rawKeyDown", "keyUp":
+            self.browser.call("Input.dispatchKeyEvent", type=kind, key=key,
+                              windowsVirtualKeyCode=code)
+
+    def test_the_keyboard_selects_a_command_and_it_stays_selected(self):
+        member, = self.start(1, "--quota-backend-bytes=4000000", "--auto-defrag=false")
+        while int(member.call("maintenance/status")["dbSize"]) < 3_300_000:
+            member.call("kv/put", key=b64("key"),
+                        value=base64.b64encode(os.urandom(150_000)).decode())
+            member.defragment()
+        self.open(member)
+        self.browser.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        command = self.fault("of its quota", "Old revisions take")[1]
+        self.assertIn(" compaction ", command)
+        self.wait(lambda: self.press("Tab", 9) or
+                  self.browser.evaluate("String(getSelection())") == command, "the selection")
+        revision = put(member, "other")["header"]["revision"]
+        ctl(member, "member", "add", "new", "--learner",
+            f"--peer-urls=http://127.0.0.1:{free_port()}")
+        self.wait_text("#summary", f"revision {revision}")
+        self.wait_text(".fault:first-child", "has never started")
+        self.assertEqual(self.browser.evaluate("String(getSelection())"), command)
+        self.picture("keyboard")
+        self.press("Tab", 9)
+        self.wait_text("#faults", f"10m {revision}")
+
+    def test_the_load_and_long_prefixes_can_be_read(self):
+        member, = self.start(1)
+        for ending in "ab":
+            put(member, f"/{'long' * 25}/{ending}/key")
+        self.open(member)
+        numbers = iter(range(10 ** 9))
+        self.wait(lambda: all(put(member, f"/users/{next(numbers)}/profile") for _ in range(100))
+                  and "/users/various keys" in self.browser.text("#clients tbody"), "the prefix")
+        self.picture("clients")
+        self.wait(lambda: put(member, "/rare/key") and time.sleep(1) is None
+                  and "/rare/" in self.browser.text("#clients tbody tr:first-child")
+                  and "Status" in self.browser.text("#clients"), "a client above the polling")
+        self.wait_text("#space", "longlong/b/")
+        self.assertEqual(self.browser.evaluate(
+            "[...document.querySelectorAll('.label')].filter(e => e.scrollWidth > e.clientWidth)"),
+            [])
+
+    def test_each_badge_has_enough_contrast(self):
+        """WCAG 2 asks for 4.5 to 1. A canvas blends the badge's tint with what is behind it."""
+        self.open(types.SimpleNamespace(url=f"127.0.0.1:{free_port()}"))
+        self.wait(lambda: self.browser.text("#verdict"), "a badge")
+        for scheme in "light", "dark":
+            self.browser.look(1280, scheme=scheme)
+            ratios = self.browser.evaluate("""(() => {
+                const pen = new OffscreenCanvas(1, 1).getContext('2d', {willReadFrequently: true});
+                const luminance = (...layers) => {
+                    layers.forEach(color => { pen.fillStyle = color; pen.fillRect(0, 0, 1, 1); });
+                    return [0.2126, 0.7152, 0.0722].reduce((sum, weight, i) => sum + weight *
+                        ((pen.getImageData(0, 0, 1, 1).data[i] / 255 + 0.055) / 1.055) ** 2.4,
+                        0.05);
+                };
+                const badge = document.querySelector('#verdict .badge');
+                const levels = ['good', 'warn', 'bad', 'idle'];
+                return levels.flatMap(level => ['--page', '--card'].map(back => {
+                    badge.className = `badge ${level}`;
+                    const {color, backgroundColor} = getComputedStyle(badge);
+                    const ratio = luminance(color) / luminance(
+                        getComputedStyle(badge).getPropertyValue(back), backgroundColor);
+                    return Math.max(ratio, 1 / ratio);
+                }));
+            })()""")
+            self.assertGreaterEqual(min(ratios), 4.5, f"{scheme}: {ratios}")
 
     def test_without_metrics_the_cluster_is_not_called_healthy(self):
         member, = self.cluster.found(1)

@@ -61,14 +61,51 @@ function patchAttributes(old, fresh) {
     }
 }
 
+/** @param {Node | undefined} node */
+function keyOf(node) {
+    return node instanceof HTMLElement ? node.dataset.key : undefined;
+}
+
 /**
- * Gives `parent` these children. Nodes that have not changed stay, and so does selected text.
+ * Whether the node has a key and only text, of which the user has selected something.
+ * @param {Node | undefined} node
+ */
+function isHeld(node) {
+    return node instanceof HTMLElement && keyOf(node) !== undefined && node.childElementCount === 0 &&
+        getSelection()?.type === 'Range' && getSelection()?.containsNode(node, true);
+}
+
+/**
+ * Lines the old children up with the fresh ones at `i`, so that an element with a key keeps its
+ * node when others before it come or go. It moves no node, because that would end its focus.
+ * @param {Node} parent
+ * @param {Node[]} children
+ * @param {number} i
+ */
+function align(parent, children, i) {
+    const olds = Array.from(parent.childNodes).slice(i);
+    const key = keyOf(children[i]);
+    const at = olds.findIndex(old => keyOf(old) === key);
+    if (key !== undefined && at >= 0) {
+        olds.slice(0, at).forEach(old => old.remove());
+    } else if (key !== undefined && olds.length > 0) {
+        olds[0].before(children[i]);
+    }
+}
+
+/**
+ * Gives `parent` these children. Nodes that have not changed stay, and so does selected text. An
+ * element with a key also keeps its old text while that is selected.
  * @param {Node} parent
  * @param {Node[]} children
  */
 export function patch(parent, children) {
     children.forEach((fresh, i) => {
+        align(parent, children, i);
         const old = parent.childNodes[i];
+        if (old === fresh || (isHeld(old) && keyOf(old) === keyOf(fresh))) {
+            return;
+        }
         if (!old) {
             parent.appendChild(fresh);
         } else if (old.nodeName !== fresh.nodeName) {

@@ -15,8 +15,6 @@ import {CURRENT_MS, current} from './state.js';
  * @property {import('./state.js').Metrics | null} metrics
  * @property {import('./state.js').Point[]} points
  * @property {Source | undefined} source
- * @property {'Pintle' | 'etcd' | null} product
- * @property {string | null} release Pintle's; etcd has none
  * @property {boolean} reportsFitness
  */
 
@@ -39,12 +37,9 @@ import {CURRENT_MS, current} from './state.js';
  */
 
 const COLORS = 7;
-const RELEASE = /^pintle_build_info\{.*\brelease="([^"]+)"/;
-
-/** @param {import('./state.js').Metrics} metrics */
-function releaseOf({gauges}) {
-    return Object.keys(gauges).map(series => RELEASE.exec(series)?.[1]).find(Boolean) ?? null;
-}
+// The dashboard makes these calls itself, a few times a second at each member.
+const POLLING = /^(Maintenance\/Status|Cluster\/MemberList|Insight\/\w+)$/;
+const POLLS_PER_MEMBER_MAX = 10;
 
 /**
  * @param {import('./state.js').JudgedMember} judged
@@ -59,14 +54,11 @@ function memberOf(judged, i, state) {
     const isOwn = id === '0' || answer?.gauges[`etcd_server_id{server_id="${id}"}`];
     const last = isOwn ? answer ?? null : null;
     const metrics = judged.has_metrics ? last : null;
-    const isPintle = last?.gauges['etcd_server_go_version{server_go_version="none"}'];
     return {
         ...judged, source, metrics,
         color: i % COLORS,
         status: reach === 'up' ? source?.status.answer ?? null : null,
         points: last?.points ?? [],
-        product: last && (isPintle ? 'Pintle' : 'etcd'),
-        release: last && releaseOf(last),
         reportsFitness: metrics?.gauges['pintle_member_unfit{cause="disk"}'] !== undefined,
     };
 }
@@ -104,6 +96,8 @@ function usageOf(state, members, now) {
 
 /**
  * The rows of all members, added up and ordered by the larger of their shares of calls and bytes.
+ * A row has no port, so the dashboard's own polling is known only by its method and its rate. It
+ * comes last.
  * @param {import('./state.js').Top[]} tops
  * @returns {Client[] | null}
  */
@@ -124,7 +118,10 @@ function clientsOf(tops) {
         }
     }
     /** @param {Client} client */
-    const weight = client => Math.max(client.calls / total.calls, client.bytes / total.bytes);
+    const isPolling = ({row, calls}) => POLLING.test(row.method) && calls <= POLLS_PER_MEMBER_MAX * tops.length;
+    /** @param {Client} client */
+    const weight = client =>
+        Math.max(client.calls / total.calls, client.bytes / total.bytes) - Number(isPolling(client));
     return tops.length > 0 ? [...clients.values()].sort((a, b) => weight(b) - weight(a)) : null;
 }
 
@@ -135,15 +132,15 @@ function clientsOf(tops) {
  */
 export function clusterOf(state, ageMs) {
     const now = state.now_ms + ageMs;
-    const id = state.list?.header?.cluster_id ?? '';
+    const isListed = state.voters !== null;
     const members = state.members.map((judged, i) => memberOf(judged, i, state));
     const up = members.filter(member => member.reach === 'up');
     const tops = up.flatMap(member => current(member.source?.top, now, CURRENT_MS.top) ?? []);
     return {
         now,
         wallS: state.wall_s + ageMs / 1000,
-        id,
-        isListed: state.list !== null,
+        id: isListed ? state.cluster_id : '',
+        isListed,
         members,
         up,
         leader: up.find(member => member.role === 'leader') ?? null,

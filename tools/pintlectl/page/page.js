@@ -16,6 +16,7 @@ const ASK_TIMEOUT_MS = 5000;
 /** @type {import('./state.js').State | null} */
 let state = null;
 let askedAt = moment();
+let started = {command: 'pintlectl', port: 0}; // it outlasts the state
 /** @type {number | null} */
 let pointer = null;
 
@@ -67,7 +68,7 @@ function view() {
         return blankView('Disconnected', [{level: 'bad', title: 'The dashboard command does not answer',
             detail: 'This says nothing about the cluster.',
             fix: 'If it has ended, start it again and open the new address.',
-            commands: ['pintlectl dashboard']}]);
+            commands: [`${started.command} dashboard${started.port ? ` --port ${started.port}` : ''}`]}]);
     }
     return state ? clusterView(state) : blankView('Asking', []);
 }
@@ -88,7 +89,7 @@ function draw() {
     } catch (error) {
         show(blankView('Error', [{level: 'bad', title: 'The page cannot show the state',
             detail: String(error), fix: 'Use the command line, and report this error.',
-            commands: ['pintlectl status']}]));
+            commands: [`${started.command} status`]}]));
     }
 }
 
@@ -105,6 +106,7 @@ async function keepAsking() {
     try {
         if (!document.hidden) {
             state = await (await fetch('state', {signal: control.signal})).json();
+            started = state ?? started;
             askedAt = start;
             draw();
         }
@@ -125,6 +127,16 @@ function onPointer({target, clientX}) {
     }
 }
 
+/**
+ * Selects a command that gets the focus, so that the keyboard can copy it.
+ * @param {FocusEvent} event
+ */
+function onFocus({target}) {
+    if (target instanceof Element && target.matches('code, kbd')) {
+        getSelection()?.selectAllChildren(target);
+    }
+}
+
 function onVisibility() {
     if (!document.hidden && ageMs() > CURRENT_MS.state) {
         state = null;
@@ -133,6 +145,7 @@ function onVisibility() {
     draw();
 }
 
+document.addEventListener('focusin', onFocus);
 document.addEventListener('pointermove', onPointer);
 document.documentElement.addEventListener('pointerleave', onPointer);
 document.addEventListener('visibilitychange', onVisibility);

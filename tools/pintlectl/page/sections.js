@@ -43,19 +43,29 @@ export function badge(level, text) {
 }
 
 /**
- * Keeps a line from breaking inside a flag.
+ * Keeps a line from breaking inside a flag, and lets the keyboard select a command in backticks.
  * @param {string} text
  */
 function withFlags(text) {
-    return text.split(/(--[\w-]+)/).map((part, i) => i % 2 === 1 ? el('span.flag', part) : part);
+    return text.split(/(`[^`]+`|--[\w-]+)/).map((part, i) => i % 2 === 0 ? part
+        : part.startsWith('`') ? having(el('kbd', part.slice(1, -1)), {tabindex: 0}) : el('span.flag', part));
+}
+
+/**
+ * A compaction names the current revision, but an earlier one will do. So its text can stay while
+ * it is selected.
+ * @param {string} command
+ */
+function commandBox(command) {
+    return having(el('code', command), {tabindex: 0, 'data-key': command.replace(/( compaction .* )\d+$/, '$1')});
 }
 
 /** @param {Fault[]} faults */
 export function faultList(faults) {
-    return having(el('div', faults.map(fault => el(`article.fault.${fault.level}`,
+    return having(el('div', faults.map(fault => having(el(`article.fault.${fault.level}`,
         el('div', el('h2', fault.title), fault.detail ? el('p.detail', fault.detail) : null),
-        el('div', el('p', el('b', 'Fix '), withFlags(fault.fix)),
-            fault.commands.map(command => el('code', command)))))), {id: 'faults'});
+        el('div', el('p', el('b', 'Fix '), withFlags(fault.fix)), fault.commands.map(commandBox))),
+    {'data-key': `${fault.kind} ${fault.member}`}))), {id: 'faults'});
 }
 
 /**
@@ -77,15 +87,16 @@ function perSecond(n, {members}) {
 
 /** @param {Cluster} cluster */
 export function summary(cluster) {
-    const {members, up, leader, fullest, now} = cluster;
-    const voters = members.filter(member => member.role !== 'learner');
+    const {members, up, leader, fullest, now, state: {voters, answering_voters: answering}} = cluster;
+    const running = members.filter(({reach}) => ['up', 'running', 'refuses'].includes(reach));
     const rates = members.flatMap(member => latest(member, 1, now) ?? []);
     const witness = leader ?? up[0];
     const revision = witness?.status?.reply.header?.revision;
     return having(el('dl.card',
-        tile('Leader', leader?.name ?? UNKNOWN, leader ? `term ${termOf(leader)}` : 'none answers'),
-        tile('Voters answering', `${voters.filter(m => m.status).length} of ${voters.length}`,
-            cluster.isListed ? `a quorum is ${Math.floor(voters.length / 2) + 1}` : 'of the given endpoints'),
+        tile('Leader', leader?.name ?? UNKNOWN,
+            leader ? `term ${termOf(leader)}` : hasFault(cluster, 'no-leader') ? 'there is none' : 'not known'),
+        voters ? tile('Voters answering', `${answering} of ${voters}`, `a quorum is ${Math.floor(voters / 2) + 1}`)
+            : tile('Endpoints answering', `${running.length} of ${members.length}`, 'none lists the members'),
         tile('Requests', rates.length > 0 ? rate(rates.reduce((a, b) => a + b)) : UNKNOWN,
             perSecond(rates.length, cluster)),
         tile('Keys', orUnknown(witness?.metrics?.gauges['etcd_debugging_mvcc_keys_total'], count),
@@ -96,22 +107,22 @@ export function summary(cluster) {
 }
 
 /** @param {Member} member */
-function role({role, status}) {
+function role({role}) {
     if (role === 'leader') {
         return el('span.leader', 'Leader');
     }
-    return status ? role.charAt(0).toUpperCase() + role.slice(1) : UNKNOWN;
+    return role ? role.charAt(0).toUpperCase() + role.slice(1) : UNKNOWN;
 }
 
 /**
  * @param {Member} member
  * @param {Cluster} cluster
  */
-function health(member, {state}) {
+function health(member, cluster) {
     if (member.reach !== 'up') {
         const [level, text] = {
             asking: ['idle', 'Asking'], down: ['bad', 'Unreachable'], silent: ['bad', 'No answer'],
-            refuses: ['bad', 'Refuses'], misplaced: ['warn', 'Wrong address'],
+            refuses: ['idle', 'Refuses'], misplaced: ['warn', 'Wrong address'],
             running: ['bad', 'No status'], unstarted: ['warn', 'Not started'],
             foreign: ['bad', 'Other cluster'],
         }[member.reach];
@@ -120,10 +131,10 @@ function health(member, {state}) {
     if (member.unfit) {
         return badge('warn', `Unhealthy: ${member.unfit}`);
     }
-    if (member.status?.leader_id === '0') {
+    if (member.status?.leader_id === '0' || hasFault(cluster, 'no-leader')) {
         return badge('warn', 'No leader');
     }
-    if (state.faults.some(fault => fault.kind === 'repair' && fault.member === member.name)) {
+    if (cluster.state.faults.some(fault => fault.kind === 'repair' && fault.member === member.name)) {
         return badge('warn', 'Under repair');
     }
     return member.reportsFitness ? badge('good', 'Serving') : badge('idle', 'Not reported');
@@ -135,14 +146,8 @@ function nameOf({color, name}) {
 }
 
 /** @param {Member} member */
-function version({status, product, release}) {
-    if (!status) {
-        return UNKNOWN;
-    }
-    if (product === 'Pintle') {
-        return release ? `${product} ${release}` : product;
-    }
-    return `${product ?? ''} ${status.reply.version ?? ''}`;
+function version({product, release}) {
+    return `${product} ${release}`.trim() || UNKNOWN;
 }
 
 /** @param {Cluster} cluster */
@@ -202,7 +207,7 @@ function prefixTable(rows, quota) {
     }
     const largest = Math.max(...rows.map(row => row.live_bytes + row.history_bytes));
     return table(['Prefix', '#Keys', '#Live', '#History', '#Of quota'], rows.map(row => [
-        [el('div.clip', row.prefix !== '' && having(el('bdi.key', row.prefix), {title: row.prefix}),
+        [el('div.label', row.prefix !== '' && el('bdi.key', row.prefix),
             (row.prefix === '' || row.is_rest) && el('span.rest', 'other keys')),
         el('div.bar', fill('live', row.live_bytes / largest), fill('history', row.history_bytes / largest))],
         count(row.keys),
@@ -233,9 +238,9 @@ export function clients(cluster) {
     const most = Math.max(...(shown ?? []).map(client => client.calls));
     return card('clients', 'Heaviest clients', note,
         !shown ? absence(cluster, 'top') : table(['Client', '#Calls', '#Traffic'], shown.map(client => [
-            [el('div.clip', el('bdi.who', clientName(client.row)), el('span.method', client.row.method),
-                client.row.other_prefixes ? el('span.rest', 'other keys')
-                    : having(el('bdi.key', client.row.prefix), {title: client.row.prefix})),
+            [el('div.label', el('bdi.who', clientName(client.row)), el('span.method', client.row.method),
+                client.row.prefix !== '' && el('bdi.key', client.row.prefix),
+                client.row.other_prefixes && el('span.rest', client.row.prefix ? 'various keys' : 'other keys')),
             el('div.bar', fill('live', client.calls / most))],
             rate(client.calls),
             bytes(client.bytes),

@@ -6,11 +6,15 @@
  * @typedef {object} State
  * @property {number} now_ms
  * @property {number} wall_s
+ * @property {string} command pintlectl with the flags that reach the same endpoints
+ * @property {number} port of the flag --port, or 0
  * @property {{name: string, text: string, next_step: string}[]} causes why a member can be unfit
  * @property {{header?: Header, members?: ListedMember[]} | null} list
  * @property {Source[]} sources
  * @property {string} cluster_id "0" without a list
  * @property {JudgedMember[]} members
+ * @property {number | null} voters null without a list
+ * @property {number | null} answering_voters
  * @property {string} bucket_witness_id
  * @property {number | null} bucket_lag_s null if no member has a bucket
  * @property {Fault[]} faults the worst first
@@ -24,6 +28,8 @@
  * @property {string} name
  * @property {string} address the target of the source that speaks for it
  * @property {string} role
+ * @property {'Pintle' | 'etcd' | ''} product
+ * @property {string} release
  * @property {'up' | 'asking' | 'down' | 'silent' | 'running' | 'refuses' | 'misplaced' | 'foreign' |
  *     'unstarted'} reach see recovery/diagnosis/view.h
  * @property {string} unfit the name of the cause
