@@ -52,6 +52,7 @@ static const struct command {
      "afterwards join them with `pintle up --join`. Without --apply, it only prints the plan.\n\n"
      "Examples:\n"
      "  sudo pintle restore --to-time 2026-12-25T06:30:00Z --gone b,c\n"
+     "  zcat backup.db.gz | sudo pintle restore - --gone b,c\n"
      "  pintle restore backup.db --copy --data-dir /tmp/rehearsal --apply\n",
      up_restore_run,
      1,

@@ -6,6 +6,7 @@
 
 #include "api/s3/s3.h"
 #include "base/clock.h"
+#include "base/input_file.h"
 #include "base/string_list.h"
 #include "base/timestamp.h"
 #include "engine/history_name.h"
@@ -13,6 +14,7 @@
 #include "recovery/backup/catalog.h"
 #include "recovery/backup/restorable.h"
 #include "recovery/backup/roll_forward.h"
+#include "recovery/migrate/temporary.h"
 #include "recovery/offsite/fetch.h"
 #include "tools/pintle/up/draft.h"
 
@@ -101,10 +103,42 @@ static void roll(struct host *h, struct draft *d, const char *path, const struct
                            last.time_ms != 0 ? time_text(last.time_ms).text : "");
 }
 
+/* A snapshot is not read in order, so one that comes through a pipe is copied into $TMPDIR first. */
+static void open_piped(struct host *h, struct draft *d, const char *path)
+{
+    FILE *input = str_eq(path, "-") ? stdin : fopen(path, "re");
+    struct temporary *copy = NULL;
+    struct file_path copied;
+    enum err e =
+        input != NULL ? temporary_create(false, &copy, &h->ec) : files_fail("open", path, &h->ec);
+    for (char piece[BUFSIZ]; e == OK && !feof(input);) {
+        size_t len = fread(piece, 1, sizeof(piece), input);
+        e = ferror(input) ? files_fail("read", path, &h->ec) : OK;
+        if (temporary_add(copy, slice_of(piece, len)) != OK) {
+            break; /* temporary_finish reports it */
+        }
+    }
+    if (input != NULL && input != stdin) {
+        (void)fclose(input);
+    }
+    e = e == OK ? temporary_finish(copy, &copied, &h->ec) : e;
+    e = e == OK ? store_file_open(copied.text, &d->file, &h->ec) : e;
+    if (e == OK && d->file.copy == NULL) {
+        d->file.copy = copy;
+    } else {
+        temporary_close(&copy);
+    }
+    host_check(h, e);
+}
+
 /* Takes the snapshot as it is, without applying an archived log. */
 static void read_plain(struct host *h, struct draft *d, const char *path)
 {
-    host_check(h, store_file_open(path, &d->file, &h->ec));
+    if (str_eq(path, "-") || input_file_refuse_pipe(path, NULL) != OK) {
+        open_piped(h, d, path);
+    } else {
+        host_check(h, store_file_open(path, &d->file, &h->ec));
+    }
     if (!d->file.has_sum) {
         host_fail(h, "%s is cut short, or is no snapshot: it does not end with a checksum", path);
     }
@@ -246,11 +280,11 @@ static void read_directory(struct host *h, struct draft *d, const char *path, st
 void draft_read_backups(struct host *h, struct draft *d, const char *source)
 {
     struct wish wish = read_wish(h);
-    struct stat file;
+    struct stat file = {0};
     wish.log = log_create(STDERR_FILENO, LOG_INFO, LOG_CONSOLE, clock_real());
     if (s3_is_url(source)) {
         read_bucket(h, d, source, &wish);
-    } else if (stat(source, &file) != 0) {
+    } else if (!str_eq(source, "-") && stat(source, &file) != 0) {
         host_fail(h, "%s", file_error(h->arena, "read the backups in", source));
     } else if (S_ISDIR(file.st_mode)) {
         read_directory(h, d, source, wish);
