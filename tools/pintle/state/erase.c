@@ -69,6 +69,12 @@ static enum err erase_files(struct arena *a, const char *dir, const struct autho
                          : files_sync_parent(path_join(a, dir, STATE_RECORD), ec);
 }
 
+bool erase_is_due(const struct host_record *record)
+{
+    return record->phase == PHASE_REMOVED &&
+           (record->cas.client.key[0] != '\0' || record->cas.peer.key[0] != '\0');
+}
+
 /* The record loses its keys last, so the next call repeats what a crash has interrupted. The cluster
  * is told only afterwards, with a certificate in memory, so it never hears of an erasure that has
  * not happened. */
@@ -76,8 +82,7 @@ enum err erase_keys_if_removed(struct arena *a, const char *state_dir, struct ho
                                struct err_ctx *ec)
 {
     struct authorities *cas = &record->cas;
-    if (record->phase != PHASE_REMOVED ||
-        (cas->client.key[0] == '\0' && cas->peer.key[0] == '\0')) {
+    if (!erase_is_due(record)) {
         return OK;
     }
     struct client_tls tls;

@@ -10,9 +10,10 @@
 
 #include "tools/pintle/state/record.h"
 
-/* If `record` is in the phase `removed` and still has keys, erases the private keys in the state
- * directory and in `record`, and then tells the cluster. That the cluster does not answer is no
- * error, because it then goes on reporting this host. */
+/* Whether `record` is in the phase `removed` and still has keys. */
+bool erase_is_due(const struct host_record *record);
+/* If so, erases the private keys in the state directory and in `record`, and then tells the cluster.
+ * That the cluster does not answer is no error, because it then goes on reporting this host. */
 MUST_CHECK enum err erase_keys_if_removed(struct arena *a, const char *state_dir,
                                           struct host_record *record, struct err_ctx *ec);
 

@@ -60,6 +60,11 @@ enum err ask_call(struct host *h, const char *url, const char *method,
                   const ProtobufCMessage *request, const ProtobufCMessageDescriptor *type,
                   void *reply)
 {
+    /* Only these calls are known to change nothing. */
+    if (!str_starts(method, "Insight/") && !str_ends(method, "List") && !str_ends(method, "Get") &&
+        !str_ends(method, "Status")) {
+        host_change(h, str_printf(h->arena, "change the cluster with %s", method));
+    }
     size_t len = request != NULL ? protobuf_c_message_get_packed_size(request) : 0;
     uint8_t *packed = xarena_alloc(h->arena, len + 1);
     if (request != NULL) {

@@ -70,19 +70,23 @@ static const struct command {
      {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
 };
 
+/* It looks at the words themselves, so that a command line which the parser refuses is answered in
+ * JSON too. */
+static bool asks_for_json(int argc, char **argv)
+{
+    bool asks = false;
+    for (int i = 2; i < argc; i++) {
+        asks |= str_in(argv[i], STRINGS("-wjson", "-w=json", "--write-out=json")) ||
+                (str_eq(argv[i], "json") && str_in(argv[i - 1], STRINGS("-w", "--write-out")));
+    }
+    return asks;
+}
+
 static void parse(struct host *h, const struct command *c, int argc, char **argv)
 {
     flags_init(&h->flags, h->arena);
     for (const struct flag *const *table = c->tables; *table != NULL; table++) {
         flags_add(&h->flags, *table);
-    }
-    /* Refuse an invitation that was pasted as an argument. This comes before the parser, whose
-     * error message could print the argument, and with it the private keys. */
-    for (int i = 2; i < argc; i++) {
-        if (strstr(argv[i], "-ca-key ") != NULL || str_eq(argv[i], "client-ca-key")) {
-            host_fail(h, "an invitation must not be an argument, because other users can read "
-                         "those. Give the name of its file, or - for standard input.");
-        }
     }
     enum err e = flags_parse(&h->flags, (const char *const *)argv + 2, (size_t)argc - 2, &h->ec);
     if (e == ERR_END) {
@@ -91,6 +95,23 @@ static void parse(struct host *h, const struct command *c, int argc, char **argv
         usage_flags(h->flags.flags, h->flags.n, c->name, stdout);
         exit(0);
     }
+    if (asks_for_json(argc, argv)) {
+        host_reserve_output(h);
+    }
+    /* Refuse an invitation that was pasted as an argument. This comes before the parser's error,
+     * which could print the argument, and with it the private keys. */
+    for (int i = 2; i < argc; i++) {
+        if (strstr(argv[i], "-ca-key ") != NULL || str_eq(argv[i], "client-ca-key")) {
+            host_fail(h, "an invitation must not be an argument, because other users can read "
+                         "those. Give the name of its file, or - for standard input.");
+        }
+    }
+    if (e == OK && c->run != up_invite_run) {
+        h->is_dry_run = flag_yes(&h->flags, OPT_DRY_RUN);
+        if (!str_in(flag_text(&h->flags, OPT_WRITE_OUT), STRINGS("simple", "json"))) {
+            e = err_set(&h->ec, ERR_INVALID, "--write-out takes simple or json");
+        }
+    }
     if (e == OK && h->flags.n_args > c->n_arguments_max) {
         e = err_set(&h->ec, ERR_INVALID, "unexpected argument %s",
                     str_quote(h->arena, h->flags.args[c->n_arguments_max]));
@@ -98,6 +119,7 @@ static void parse(struct host *h, const struct command *c, int argc, char **argv
     if (e != OK) {
         (void)fprintf(stderr, "Error: %s\nRun `pintle %s --help` for usage.\n", h->ec.text,
                       c->name);
+        (void)host_report(h, h->ec.text); /* the status says that it has failed */
         exit(2);
     }
 }
@@ -113,10 +135,7 @@ void up_command_run(int argc, char **argv)
             parse(&h, &commands[i], argc, argv);
             host_open(&h);
             commands[i].run(&h);
-            if (fflush(stdout) != 0 || ferror(stdout)) {
-                host_fail(&h, "cannot write to standard output");
-            }
-            exit(0);
+            host_finish(&h);
         }
     }
 }

@@ -23,7 +23,8 @@ void draft_begin(struct host *h, struct draft *d)
 {
     struct file_path scratch;
     host_provide_directory(h, h->data_dir);
-    host_check(h, janitor_begin_folder(h->data_dir, LAYOUT_MEMBER ".draft-", &scratch, &h->ec));
+    const char *parent = h->is_dry_run ? str_or(getenv("TMPDIR"), "/var/tmp") : h->data_dir;
+    host_check(h, janitor_begin_folder(parent, LAYOUT_MEMBER ".draft-", &scratch, &h->ec));
     *d = (struct draft){.scratch = str_copy(h->arena, scratch.text)};
     d->store_dir = path_join(h->arena, d->scratch, "store");
 }

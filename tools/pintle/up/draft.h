@@ -25,7 +25,7 @@ struct draft {
     const char *source;       /* for people, such as "the backups in DIR" */
 };
 
-/* Make the scratch directory. */
+/* Make the scratch directory: in the data directory, or for a dry run in $TMPDIR or /var/tmp. */
 void draft_begin(struct host *h, struct draft *d);
 /* Fill d->file from a directory of backups, a snapshot or a bucket, at the point that --to-revision
  * or --to-time asks for. Defined in draft_backups.c. */

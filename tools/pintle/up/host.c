@@ -27,9 +27,11 @@ _Noreturn void host_fail(struct host *h, const char *fmt, ...)
     const char *text = NULL;
     STR_FORMAT_ARGUMENTS(text, h->arena, fmt);
     (void)fflush(stdout);
-    (void)fprintf(stderr, "Error: %s%s\n", text, str_or(h->undone, ""));
+    text = str_printf(h->arena, "%s%s", text, str_or(h->undone, ""));
+    (void)fprintf(stderr, "Error: %s\n", text);
     janitor_end();
     host_resume(h);
+    (void)host_report(h, text); /* the status says that it has failed */
     exit(1);
 }
 
@@ -147,7 +149,8 @@ void host_lock(struct host *h)
     h->is_service = h->is_system && has_service(h);
     host_provide_directory(h, h->state_dir);
     int fd = open(h->state_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
+    bool is_absent = fd < 0 && errno == ENOENT && h->is_dry_run;
+    if (!is_absent && (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0)) {
         host_fail(h, "%s",
                   errno == EWOULDBLOCK
                       ? "another command is changing this host; try again when it has ended"
@@ -159,6 +162,9 @@ void host_lock(struct host *h)
     host_open(h);
     h->former = h->record;
     host_write_as_service(h);
+    if (erase_is_due(&h->record)) {
+        host_change(h, "erase this removed host's keys");
+    }
     host_check(h, erase_keys_if_removed(h->arena, h->state_dir, &h->record, &h->ec));
     if (swap_is_pending(h->data_dir)) {
         host_stop(h); /* this finishes or undoes the interrupted swap of the member's files */
@@ -231,7 +237,7 @@ struct local_data host_read_data(struct host *h)
 void host_commit_data(struct host *h, const struct local_data *old)
 {
     const char *kept = old->kind == DATA_MEMBER ? old->history : "unused";
-
+    host_change(h, "replace this host's store");
     host_check(h, swap_commit(&h->swap, str_printf(h->arena, LAYOUT_MEMBER ".%s", kept), &h->ec));
     char *folder = path_parent(h->swap.kept.snap.text);
     if (old->kind == DATA_MEMBER) {
@@ -319,6 +325,7 @@ void host_write_settings(struct host *h)
 void host_write_state(struct host *h)
 {
     ASSERT(h->swap.lock != NULL);
+    host_change(h, "write this host's settings");
     struct arena *a = h->arena;
     struct host_record old;
     host_check(h, host_record_load(a, h->state_dir, &old, &h->ec));

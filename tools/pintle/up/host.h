@@ -61,6 +61,10 @@ struct host {
     struct host_record former;    /* the record as host_lock has found it */
     bool has_written;             /* host_write_state has run */
     const char *undone;           /* why the change was taken back; host_fail appends it */
+
+    bool is_dry_run;
+    const char *change; /* the first thing that the command has changed; NULL: nothing so far */
+    int json_fd;        /* if positive, the real standard output, which waits for the result */
 };
 
 /* --- host.c --- */
@@ -97,6 +101,21 @@ void host_write_state(struct host *h);
 void host_write_settings(struct host *h);
 /* Make h->swap.next the member's files. The old ones are kept, and their place is printed. */
 void host_commit_data(struct host *h, const struct local_data *old);
+
+/* --- script.c --- */
+
+/* Call this before any change of the host or the cluster that no earlier call has covered. `what`
+ * completes "The command would now". A dry run ends here, with the status 0. */
+void host_change(struct host *h, const char *what);
+/* Fail if a member has locked the data directory. Unlike host_stop, it changes nothing. */
+void host_refuse_running(struct host *h);
+/* Keep standard output for host_report. All other output goes to standard error from now on. */
+void host_reserve_output(struct host *h);
+/* Write the result as JSON, if that was asked for and has not been done. `error` is NULL after a
+ * success. Returns false if the write fails. */
+bool host_report(struct host *h, const char *error);
+/* End the process after a success. */
+_Noreturn void host_finish(struct host *h);
 
 /* --- service_user.c --- */
 

@@ -26,6 +26,7 @@
 #include "tools/pintle/up/restore.h"
 
 #define MARKER "unfinished-restore" /* in the state directory */
+#define CHANGE "carry out the plan"
 #define NEXT_STEPS                                                                                 \
     "On each other host, run: ssh THIS-HOST sudo pintle invite | sudo pintle up --join -\n"
 
@@ -152,6 +153,7 @@ static void carry_out(struct host *h, struct restore *r)
 {
     struct arena *a = h->arena;
     const struct draft *d = &r->draft;
+    host_change(h, CHANGE);
     host_stop(h);
     restore_refuse_unless_gone(h, r); /* the member that held the port has stopped only now */
     r->data = host_read_data(h);
@@ -319,8 +321,17 @@ void up_restore_run(struct host *h)
     "seems "                                                                                       \
     "to have. So this needs --accept-loss, and the joins of other survivors need --discard."
 
+static void check_loss(struct host *h, bool is_under_repair)
+{
+    if (is_under_repair && flag_yes(&h->flags, OPT_APPLY) &&
+        !flag_yes(&h->flags, OPT_ACCEPT_LOSS)) {
+        host_fail(h, "nothing was changed, because this host's store is under repair, and may lack "
+                     "acknowledged writes. Choose another survivor, or add --accept-loss.");
+    }
+}
+
 /* Prints the plan of `recover` for a running member, from its status. The member's files cannot be
- * read while it runs, and a command without --apply must not stop it. */
+ * read while it runs, and neither a dry run nor a command without --apply may stop it. */
 static void plan_from_status(struct host *h, struct restore *r)
 {
     const struct answer *own = ask_each(h, STRINGS(host_url(h, OPT_ADVERTISE_CLIENT_URLS)));
@@ -333,6 +344,10 @@ static void plan_from_status(struct host *h, struct restore *r)
            own->status->header->revision, ask_is_under_repair(own->status) ? REPAIR_WARNING : "");
     print_consequences(h, r);
     restore_refuse_unless_gone(h, r);
+    if (flag_yes(&h->flags, OPT_APPLY)) {
+        check_loss(h, ask_is_under_repair(own->status));
+        host_change(h, CHANGE);
+    }
     printf("Nothing was changed. To carry this out, add --apply.\n");
 }
 
@@ -341,18 +356,16 @@ static void read_own_store(struct host *h, struct restore *r)
     struct own_member own = {0};
     struct draft *d = &r->draft;
     const char *copy = path_join(h->arena, d->scratch, "applied");
-    if (own_member_open(&h->swap.live, &own, &h->ec) != OK) {
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, h->data_dir, host_setting(h, OPT_WAL_DIR));
+    if (own_member_open(&dirs, &own, &h->ec) != OK) {
         host_fail(
             h,
             "cannot read this host's store: %s. Choose another survivor, or run `pintle restore`.",
             h->ec.text);
     }
     r->may_lack_writes = own.is_under_repair;
-    if (r->may_lack_writes && flag_yes(&h->flags, OPT_APPLY) &&
-        !flag_yes(&h->flags, OPT_ACCEPT_LOSS)) {
-        host_fail(h, "nothing was changed, because this host's store is under repair, and may lack "
-                     "acknowledged writes. Choose another survivor, or add --accept-loss.");
-    }
+    check_loss(h, r->may_lack_writes);
     uint64_t term = own.n_entries > 0 ? own.entries[own.n_entries - 1].term : own.applied_term;
     d->source = str_printf(
         h->arena, "this host's store, whose log ends at term %" PRIu64 " and index %" PRIu64, term,
@@ -371,12 +384,16 @@ void up_recover_run(struct host *h)
     if (!prepare(h, &r)) {
         return;
     }
-    if (!flag_yes(&h->flags, OPT_APPLY) &&
+    if ((h->is_dry_run || !flag_yes(&h->flags, OPT_APPLY)) &&
         *ask_who_listens(h, STRINGS(host_url(h, OPT_ADVERTISE_CLIENT_URLS)))) {
         plan_from_status(h, &r);
         return;
     }
-    host_stop(h);
+    if (h->is_dry_run) {
+        host_refuse_running(h);
+    } else {
+        host_stop(h);
+    }
     draft_begin(h, &r.draft);
     read_own_store(h, &r);
     conclude(h, &r, r.may_lack_writes ? RECOVERY_LOSS REPAIR_WARNING : RECOVERY_LOSS);

@@ -120,7 +120,7 @@ const char *const *restore_succeed(struct host *h, struct restore *r,
  * listener does not share this cluster's CAs. */
 void restore_refuse_unless_gone(struct host *h, struct restore *r)
 {
-    if (h->claim_fd <= 0 && flag_yes(&h->flags, OPT_APPLY)) {
+    if (h->claim_fd <= 0 && flag_yes(&h->flags, OPT_APPLY) && !h->is_dry_run) {
         /* This fails while the host's member still listens there, which serves the same end. */
         h->claim_fd = own_address_listen(host_url(h, OPT_LISTEN_CLIENT_URLS));
     }

@@ -123,8 +123,15 @@ void host_stop(struct host *h)
     if (h->swap.lock != NULL) {
         return;
     }
+    bool runs = h->is_service && host_service_has_process(h);
+    if (h->is_dry_run && !runs) {
+        host_refuse_running(h);
+    }
+    if (h->is_dry_run || runs) {
+        host_change(h, runs ? "restart the member" : "start the member");
+    }
     if (h->is_service) {
-        h->has_stopped_service = host_service_has_process(h);
+        h->has_stopped_service = runs;
         host_systemctl(h, STRINGS("systemctl", "stop", HOST_UNIT));
     }
     host_provide_directory(h, h->data_dir);
@@ -255,6 +262,7 @@ static _Noreturn void become_server(struct host *h, const char *next_steps)
            "again.\n",
            next_steps);
     (void)fflush(stdout);
+    (void)host_report(h, NULL); /* the member runs even if nobody reads that */
     char room[PATH_MAX];
     const char *const *variables =
         string_list_concat(h->arena, host_variables(h), (const char *const *)environ);
@@ -274,6 +282,15 @@ void host_start(struct host *h, const char *next_steps)
     } else {
         host_provide_backups(h); /* a new disk may have been mounted there since */
     }
+    if (h->change == NULL &&
+        (!h->is_service || !host_service_has_process(h) ||
+         systemctl_run(h->arena, NULL, STRINGS("systemctl", "is-enabled", HOST_UNIT)) != NULL)) {
+        host_change(h, "start the member");
+    }
+    if (h->is_dry_run) {
+        printf("Nothing would change.\n");
+        return;
+    }
     swap_close(&h->swap);
     h->has_stopped_service = false;
     host_aim_at_member(h);
@@ -292,5 +309,5 @@ void host_start(struct host *h, const char *next_steps)
     }
     report_role(h, host_url(h, OPT_ADVERTISE_CLIENT_URLS));
     host_forget_restore(h);
-    (void)fputs(next_steps, stdout);
+    printf("%s%s", h->change == NULL ? "Nothing was changed.\n" : "", next_steps);
 }

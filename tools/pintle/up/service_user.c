@@ -89,12 +89,14 @@ void host_refuse_other_files(struct host *h)
 void host_provide_directory(struct host *h, const char *path)
 {
     host_write_as_root(h);
-    host_make_directory(h, path, 0700);
-    if (h->is_service) {
+    if (h->is_service && str_eq(path, h->data_dir)) {
+        host_refuse_other_files(h);
+    }
+    if (!h->is_dry_run) {
+        host_make_directory(h, path, 0700);
+    }
+    if (h->is_service && !h->is_dry_run) {
         const struct passwd *user = find_user(h);
-        if (str_eq(path, h->data_dir)) {
-            host_refuse_other_files(h);
-        }
         host_check(h, files_give(path, (struct file_owner){user->pw_uid, user->pw_gid, 0}, &h->ec));
     }
     host_write_as_service(h);
@@ -118,6 +120,9 @@ void host_provide_backups(struct host *h)
 {
     const char *path = host_setting(h, OPT_SNAPSHOT_DIR);
     if (path[0] != '\0' && host_may_take_backups(h, path)) {
+        if (h->is_service && files_owner(path).user == 0) {
+            host_change(h, "prepare the directory of backups");
+        }
         host_provide_directory(h, path);
     }
 }

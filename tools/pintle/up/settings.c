@@ -426,9 +426,9 @@ static void print_choice(struct host *h, const char *name, const char *value)
 
 void host_print_choices(struct host *h)
 {
-    printf("This host has mutual TLS and authentication, and keeps these choices. Flags of `pintle "
-           "up` "
-           "change them.\n");
+    printf(h->is_dry_run ? "This host would have these choices:\n"
+                         : "This host has mutual TLS and authentication, and keeps these choices. "
+                           "Flags of `pintle up` change them.\n");
     print_choice(h, OPT_NAME->name, host_setting(h, OPT_NAME));
     print_choice(h, OPT_ADDRESS->name, host_in(h, OPT_INITIAL_ADVERTISE_PEER_URLS));
     print_choice(h, OPT_CLIENT_PORT->name, port_in(h, OPT_ADVERTISE_CLIENT_URLS));

@@ -66,6 +66,7 @@ static _Noreturn void refuse(struct host *h, enum up_verdict verdict)
 static void found(struct host *h, const struct local_data *data)
 {
     struct draft draft;
+    host_change(h, "found a new cluster");
     host_stop(h);
     h->record = draft_new_record(h);
     h->record.phase = PHASE_FOUNDING;
