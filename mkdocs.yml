@@ -19,6 +19,7 @@ nav:
       - Set-up:
           - Set up a cluster: operations.md
           - Addresses, DNS names and NAT: addresses.md
+          - Ansible, Terraform and cloud-init: automation.md
           - Set up by hand: by-hand.md
           - Helm chart: chart.md
           - Migrate from etcd: migrate.md

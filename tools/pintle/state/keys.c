@@ -25,8 +25,8 @@ static struct credentials issue(struct arena *a, const struct pki_certificate *w
 {
     struct slice key = pki_make_key(a);
     struct slice pem;
-    struct tls_subject subject =
-        tls_subject_of(tls_pem_private_key(key), wanted->organization, wanted->common_name, NULL);
+    struct tls_subject subject = tls_subject_of(tls_pem_private_key(key), wanted->organization,
+                                                wanted->common_name, wanted->hosts);
     ASSERT(pki_sign(a, wanted, &subject, &pem, NULL) == OK);
     tls_subject_deinit(&subject);
     return (struct credentials){.certificate = text_of(pem), .key = text_of(key)};
@@ -173,11 +173,10 @@ struct credentials keys_issue_client(struct arena *a, const struct authorities *
     return made;
 }
 
-enum err keys_issue_root(struct arena *a, const struct authorities *cas, struct client_tls *out,
-                         struct err_ctx *ec)
+static enum err keep_in_memory(struct arena *a, struct credentials made, struct client_tls *out,
+                               struct err_ctx *ec)
 {
-    const struct credentials root = keys_issue_client(a, cas, "root", COMMAND_DAYS);
-    const char *const texts[] = {root.trusted, root.certificate, root.key};
+    const char *const texts[] = {made.trusted, made.certificate, made.key};
     const char *paths[ARRAY_LEN(texts)];
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         int fd = memfd_create("tls", MFD_CLOEXEC);
@@ -188,6 +187,25 @@ enum err keys_issue_root(struct arena *a, const struct authorities *cas, struct 
     }
     *out = (struct client_tls){.ca_file = paths[0], .cert_file = paths[1], .key_file = paths[2]};
     return OK;
+}
+
+enum err keys_issue_root(struct arena *a, const struct authorities *cas, struct client_tls *out,
+                         struct err_ctx *ec)
+{
+    return keep_in_memory(a, keys_issue_client(a, cas, "root", COMMAND_DAYS), out, ec);
+}
+
+enum err keys_issue_server(struct arena *a, const struct authorities *cas, const char *address,
+                           struct client_tls *out, struct err_ctx *ec)
+{
+    const struct pki_issuer issuer = {cas->client.certificate, cas->client.key};
+    struct credentials made = issue(a, &(struct pki_certificate){.issuer = &issuer,
+                                                                 .common_name = "blank host",
+                                                                 .hosts = STRINGS(address),
+                                                                 .usage = "serverAuth",
+                                                                 .days = KEYS_MEMBER_DAYS});
+    made.trusted = trusted_of(a, &cas->client);
+    return keep_in_memory(a, made, out, ec);
 }
 
 static enum err write_trusted(struct arena *a, const char *path, const struct authority *ca,

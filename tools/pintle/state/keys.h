@@ -56,6 +56,10 @@ struct credentials keys_issue_client(struct arena *a, const struct authorities *
 struct client_tls;
 MUST_CHECK enum err keys_issue_root(struct arena *a, const struct authorities *cas,
                                     struct client_tls *out, struct err_ctx *ec);
+/* The same for the client port of a host that has this DNS name or IP address, and no member yet. */
+MUST_CHECK enum err keys_issue_server(struct arena *a, const struct authorities *cas,
+                                      const char *address, struct client_tls *out,
+                                      struct err_ctx *ec);
 
 /* Whom a member's certificates are for. The lists have DNS names and IP addresses. */
 struct member_names {

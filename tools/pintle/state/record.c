@@ -29,6 +29,7 @@ static const struct field {
     {"history", FIELD_LIST, AT(histories)},
     {"left", FIELD_LIST, AT(left)},
     {"verdict", FIELD_LIST, AT(verdicts)},
+    {"host", FIELD_LIST, AT(hosts)},
     {"setting", FIELD_LIST, AT(settings)},
     {"shared", FIELD_LIST, AT(shared)},
     {"tls-san", FIELD_LIST, AT(tls_sans)},

@@ -39,6 +39,7 @@ static const struct command {
      "user.\n\n"
      "Examples:\n"
      "  sudo pintle invite --out cluster.invitation\n"
+     "  pintle invite --new 192.0.2.1,192.0.2.2,192.0.2.3 --out cluster.invitation\n"
      "  sudo pintle invite --user shop --prefix /shop/ --out shop\n",
      up_invite_run,
      0,
@@ -133,7 +134,10 @@ void up_command_run(int argc, char **argv)
             (void)setvbuf(stdout, NULL, _IOLBF, 0);
             (void)umask(077);
             parse(&h, &commands[i], argc, argv);
-            host_open(&h);
+            if (commands[i].run != up_invite_run || !flag(&h.flags, OPT_NEW)->changed) {
+                host_open(
+                    &h); /* `invite --new` runs on any computer, and reads none of its files */
+            }
             commands[i].run(&h);
             host_finish(&h);
         }

@@ -204,6 +204,29 @@ const struct peer_facts *replace_obstacle(const struct peer_facts *peers, size_t
     return obstacle;
 }
 
+enum founding_verdict founding_decide(const struct founding_facts *f)
+{
+    bool are_others_blank = true, is_outranked = false;
+    for (size_t i = 0; i < f->n_hosts; i++) {
+        if (f->hosts[i] == HOST_MEMBER) {
+            return FOUNDING_JOIN;
+        }
+        if (i != f->self) {
+            are_others_blank &= f->hosts[i] == HOST_BLANK;
+            is_outranked |=
+                f->hosts[i] == HOST_BEGUN || (f->hosts[i] == HOST_FOUNDER && i < f->self);
+        }
+    }
+    if (f->own == HOST_MEMBER) {
+        return FOUNDING_START;
+    }
+    if (f->own == HOST_FOUNDER && is_outranked) {
+        return FOUNDING_YIELD;
+    }
+    bool founds = f->own == HOST_FOUNDER || f->own == HOST_BEGUN;
+    return founds && are_others_blank ? FOUNDING_FOUND : FOUNDING_WAIT;
+}
+
 struct restore_obstacles restore_obstacles_of(struct arena *a, const struct old_member *members,
                                               const char *const *gone)
 {

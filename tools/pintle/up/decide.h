@@ -151,6 +151,33 @@ struct peer_facts {
 const struct peer_facts *replace_obstacle(const struct peer_facts *peers, size_t n,
                                           const struct known_member *replaced);
 
+/* --- up --join, with an invitation that was made before its cluster --- */
+
+enum host_state {
+    HOST_UNKNOWN, /* another host is silent; this one is not blank, or not in the invitation */
+    HOST_BLANK,   /* it has nothing, and its present command will not found the cluster */
+    HOST_FOUNDER, /* it has nothing, and is told to found */
+    HOST_BEGUN,   /* it was interrupted while it founded the cluster */
+    HOST_MEMBER,  /* of a cluster with the invitation's CAs, with or without a quorum */
+};
+
+struct founding_facts {
+    enum host_state own;
+    const enum host_state *hosts; /* what each host of the invitation has answered, in its order */
+    size_t n_hosts;
+    size_t self; /* this host's place among them, if it is blank, a founder, or has begun */
+};
+
+enum founding_verdict {
+    FOUNDING_WAIT,
+    FOUNDING_YIELD, /* leave the founding to another host, for the rest of this command */
+    FOUNDING_FOUND,
+    FOUNDING_JOIN,
+    FOUNDING_START, /* only start this host's member */
+};
+
+enum founding_verdict founding_decide(const struct founding_facts *f);
+
 /* --- restore and recover --- */
 
 /* A member of the cluster that a restore replaces. */

@@ -262,8 +262,19 @@ void host_note_join(struct host *h, const struct target *cluster, const struct k
 /* The notes for the members that a restore leaves behind with h->cas, as whole names of roles. */
 const char *const *host_holder_notes(struct host *h, const struct old_member *old);
 
+/* --- founding.c --- */
+
+/* The invitation of `pintle invite --new`. */
+struct host_record founding_invite(struct host *h);
+/* For a join that has locked the host and chosen its CAs. If the invitation was made before its
+ * cluster, this waits until that exists. Returns true if it has founded the cluster or started the
+ * member itself, and false if the join has to go on. */
+bool founding_run(struct host *h, const struct host_record *invitation);
+
 /* --- up.c --- */
 
+/* What `up` does with a locked host. A new cluster gets the CAs of `invitation`, which may be NULL. */
+void up_found_or_start(struct host *h, const struct host_record *invitation, bool changes_cas);
 bool host_has_backups(struct host *h);
 /* Update the member's peer URL in the cluster's member list, if it differs from this host's. */
 void host_announce_address(struct host *h, const struct target *cluster, uint64_t member_id);

@@ -77,17 +77,8 @@ static struct target find_cluster(struct host *h)
     return cluster;
 }
 
-static void invite_hosts(struct host *h)
+static struct host_record describe_cluster(struct host *h)
 {
-    const char *out = flag_text(&h->flags, OPT_OUT);
-    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_PREFIX, OPT_READ_ONLY, OPT_ROLE, OPT_PASSWORD, OPT_DAYS)) {
-        if (flag(&h->flags, *key)->changed) {
-            host_fail(h, "--%s needs --user. An invitation for hosts has no limits.", (*key)->name);
-        }
-    }
-    if (out[0] != '\0') {
-        refuse_existing(h, out);
-    }
     const struct target cluster = find_cluster(h);
     struct arena *a = h->arena;
     const char *note = shared_newest(notes_joined(a, cluster.roles, NOTE_SETTINGS));
@@ -100,12 +91,27 @@ static void invite_hosts(struct host *h)
             settings = setting_with(a, settings, f->name, noted);
         }
     }
-    const struct host_record invitation = {.revision = h->record.revision,
-                                           .members = cluster.members,
-                                           .revoked = h->record.revoked,
-                                           .settings = settings,
-                                           .shared = STRINGS(note),
-                                           .cas = h->cas};
+    return (struct host_record){.revision = h->record.revision,
+                                .members = cluster.members,
+                                .revoked = h->record.revoked,
+                                .settings = settings,
+                                .shared = string_list_with(a, NULL, note),
+                                .cas = h->cas};
+}
+
+static void invite_hosts(struct host *h)
+{
+    const char *out = flag_text(&h->flags, OPT_OUT);
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_PREFIX, OPT_READ_ONLY, OPT_ROLE, OPT_PASSWORD, OPT_DAYS)) {
+        if (flag(&h->flags, *key)->changed) {
+            host_fail(h, "--%s needs --user. An invitation for hosts has no limits.", (*key)->name);
+        }
+    }
+    if (out[0] != '\0') {
+        refuse_existing(h, out);
+    }
+    const struct host_record invitation =
+        flag(&h->flags, OPT_NEW)->changed ? founding_invite(h) : describe_cluster(h);
     const char *text = host_record_text(h->arena, &invitation);
     if (out[0] == '\0') {
         host_check(h, private_output_ensure(&h->ec));
@@ -354,6 +360,9 @@ static void invite_application(struct host *h)
 
 void up_invite_run(struct host *h)
 {
+    if (flag(&h->flags, OPT_USER)->changed && flag(&h->flags, OPT_NEW)->changed) {
+        host_fail(h, "give either --user or --new");
+    }
     if (flag(&h->flags, OPT_USER)->changed) {
         invite_application(h);
     } else {

@@ -44,6 +44,7 @@ static const char *const *endpoints_of(struct host *h, const struct host_record 
             h->arena, urls,
             str_printf(h->arena, is_ipv6 ? "https://[%s]%s" : "https://%s%s", address, port));
     }
+    urls = urls != NULL ? urls : invitation->hosts;
     urls = urls != NULL ? urls : ask_urls_of(h, invitation->members);
     if (urls == NULL || string_list_count(urls) > RECORD_MEMBERS_MAX) {
         host_fail(h, "name 1 to %u members with --endpoints", RECORD_MEMBERS_MAX);
@@ -395,6 +396,9 @@ void up_join_run(struct host *h)
     host_lock(h);
     host_refuse_foreign_settings(h);
     host_choose_cas(h, &j.invitation);
+    if (founding_run(h, &j.invitation)) {
+        return;
+    }
     j.data = host_read_data(h);
     if (is_needed_for_quorum(h, &j)) {
         host_check_address(h);

@@ -159,7 +159,7 @@ static bool check_flags(struct host *h)
     if (n_ca_flags + joins + flag(&h->flags, OPT_ERASED)->changed > 1) {
         host_fail(h, "give only one of --join, --new-cas, --cas-from, --drop-old-cas and --erased");
     }
-    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD)) {
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD, OPT_FOUND)) {
         if (!joins && flag(&h->flags, *key)->changed) {
             host_fail(h, "--%s needs --join", (*key)->name);
         }
@@ -185,6 +185,11 @@ void up_run(struct host *h)
         return;
     }
     host_lock(h);
+    up_found_or_start(h, NULL, changes_cas);
+}
+
+void up_found_or_start(struct host *h, const struct host_record *invitation, bool changes_cas)
+{
     host_choose_settings(h, NULL, NULL);
     const struct up_facts facts = {.record = &h->record,
                                    .data = host_read_data(h),
@@ -199,7 +204,7 @@ void up_run(struct host *h)
     if (verdict == UP_FOUND && changes_cas) {
         host_fail(h, "this host is no member, so it has no CAs to replace");
     }
-    host_choose_cas(h, NULL);
+    host_choose_cas(h, invitation);
     const char *voter_url = host_choose_shared(h, verdict == UP_FOUND);
     host_check_settings(h);
     if (verdict == UP_FOUND) {

@@ -372,6 +372,52 @@ static void a_restart_needs_a_majority_of_other_voters(void **state)
     }
 }
 
+/* A letter for each host: silent, blank, founder, begun (g) or member. This host's is a capital. */
+static enum founding_verdict verdict_of(const char *letters)
+{
+    enum host_state hosts[4];
+    struct founding_facts f = {.hosts = hosts, .n_hosts = strlen(letters)};
+    for (size_t i = 0; i < f.n_hosts; i++) {
+        const char *all = "sbfgmSBFGM";
+        size_t at = (size_t)(strchr(all, letters[i]) - all);
+        hosts[i] = at < 5 ? (enum host_state)at : HOST_UNKNOWN;
+        f.own = at < 5 ? f.own : (enum host_state)(at - 5);
+        f.self = at < 5 ? f.self : i;
+    }
+    return founding_decide(&f);
+}
+
+static void a_host_founds_only_if_all_others_are_blank(void **state)
+{
+    (void)state;
+    const struct {
+        const char *claim, *hosts;
+        enum founding_verdict verdict;
+    } rows[] = {
+        {"a founder founds", "bFb", FOUNDING_FOUND},
+        {"so does a sole one", "F", FOUNDING_FOUND},
+        {"one silent host is enough to wait", "Fbbs", FOUNDING_WAIT},
+        {"a host that is not told waits", "Bbb", FOUNDING_WAIT},
+        {"so does one that is not blank", "Sbb", FOUNDING_WAIT},
+        {"the later of two founders yields", "fFb", FOUNDING_YIELD},
+        {"the earlier one waits for that", "Ffb", FOUNDING_WAIT},
+        {"any founder yields to one that has begun", "Fgb", FOUNDING_YIELD},
+        {"that one never yields", "fGb", FOUNDING_WAIT},
+        {"it asks again", "sGb", FOUNDING_WAIT},
+        {"and then finishes", "bGb", FOUNDING_FOUND},
+        {"a rebuilt founder joins", "Fmms", FOUNDING_JOIN},
+        {"one member is enough for that", "Fbbm", FOUNDING_JOIN},
+        {"also for one that has begun", "Gbm", FOUNDING_JOIN},
+        {"a member goes on as in any join", "Msm", FOUNDING_JOIN},
+        {"it starts if no member answers", "Mfb", FOUNDING_START},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (verdict_of(rows[i].hosts) != rows[i].verdict) {
+            fail_msg("%s", rows[i].claim);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -381,6 +427,7 @@ int main(void)
         cmocka_unit_test(a_join_gives_up_only_the_writes_of_a_note),
         cmocka_unit_test(a_host_does_not_leave_a_serving_cluster),
         cmocka_unit_test(a_replacement_waits_for_its_member_and_for_repairs),
+        cmocka_unit_test(a_host_founds_only_if_all_others_are_blank),
         cmocka_unit_test(a_restore_needs_each_old_member_silent_and_named),
         cmocka_unit_test(a_restore_begins_above_all_that_the_host_may_have_seen),
     };
