@@ -39,6 +39,13 @@ struct peer_metrics {
     struct histogram *round_trip, *snapshot_seconds;
 };
 
+struct peer_report {
+    char label[PEER_ID_TEXT_BYTES + sizeof("To=\"\"")]; /* what all its series contain */
+    bool is_reached, snapshot_fails;
+    uint64_t sent_bytes;      /* of the latest snapshot */
+    uint64_t failed_at_bytes; /* the furthest that a failed one has come */
+};
+
 /* Another member, or a stranger: a sender that is in no configuration yet. */
 struct peer {
     struct peer *next;
@@ -62,6 +69,7 @@ struct peer {
     struct loop_timer asked_timer;     /* is set while any is, and not later than the first one's late_ms */
     struct probe *probe;     /* owned; NULL for strangers */
     struct peer_metrics metrics; /* all NULL without a registry */
+    struct peer_report report;
 };
 
 struct peer_activity {
@@ -161,6 +169,14 @@ void metrics_count(struct counter *c, uint64_t n); /* NULL counts nothing */
 void metrics_spool(struct peer_transport *t, uint64_t from, bool ok, uint64_t ns);
 void metrics_spool_synced(struct peer_transport *t, uint64_t ns); /* any thread */
 void metrics_spool_change(struct peer_transport *t, uint64_t from, double change);
+
+/* --- report.c */
+void report_open(struct peer *p);
+void report_close(struct peer *p);
+void report_dial(struct peer *p, const char *error); /* NULL: the peer has accepted a stream */
+void report_snapshot(struct peer *p, uint64_t sent_bytes, uint64_t size_bytes);
+void report_snapshot_end(struct peer *p);
+void report_snapshot_error(struct peer *p, const char *error); /* NULL: the last one no longer counts */
 
 /* --- removal.c --- */
 /* Name this member's history in the answer to a removed member. */

@@ -243,6 +243,7 @@ struct peer *peer_create(struct peer_transport *t, uint64_t id, const char *cons
     p->timer.fire = on_timer;
     TAILQ_INIT(&p->asked);
     peer_id_format(id, p->id_text);
+    report_open(p);
     p->urls = copy_urls(urls, &p->n_urls);
     const struct link_config cfg = {
         .peer = id,
@@ -297,6 +298,7 @@ void peer_destroy(struct peer *p)
     }
     loop_timer_clear(t->cfg.loop, &p->timer);
     link_destroy(&p->link);
+    report_close(p);
     transport_forget(t, p->id);
     if (!p->stranger) {
         log_info(t->cfg.log, "stopped remote peer", F_HEX("remote-peer-id", p->id));

@@ -131,6 +131,7 @@ static void let_go(struct snapshot_send *s)
     if (p->metrics.sending != NULL) {
         gauge_add(p->metrics.sending, -1);
     }
+    report_snapshot_end(p);
     peer_conn_remove(&s->conn);
     net_cancel(&s->call);
     loop_timer_clear(s->t->cfg.loop, &s->sign);
@@ -143,6 +144,7 @@ static void on_close(struct peer_conn *c)
     struct snapshot_send *s = CONTAINER_OF(c, struct snapshot_send, conn);
     log_warn(s->t->cfg.log, "failed to send database snapshot", F_HEX("remote-peer-id", s->conn.peer->id), F_STR("error", "given up"));
     metrics_count(s->conn.peer->metrics.snapshots_failed, 1);
+    report_snapshot_error(s->conn.peer, "no progress");
     let_go(s);
     if (!s->away) {
         send_free(s);
@@ -170,6 +172,7 @@ static void end(struct snapshot_send *s, enum peer_outcome outcome, const char *
                  F_UINT("bytes", s->info.bytes), F_STR("error", text));
         metrics_count(p->metrics.snapshots_failed, 1);
     }
+    report_snapshot_error(p, outcome == PEER_OK ? NULL : text);
     let_go(s);
     if (!s->away) {
         send_free(s);
@@ -345,6 +348,7 @@ static void on_broken(struct snapshot_send *s, enum peer_outcome outcome, const 
     if (s->packs && s->started && !(s->pairs && has_sent_all(s))) {
         log_warn(s->t->cfg.log, "a database snapshot was interrupted; trying to resume", F_HEX("remote-peer-id", s->conn.peer->id),
                  F_STR("error", reason != NULL ? reason : peer_outcome_text(outcome)));
+        report_snapshot_error(s->conn.peer, reason != NULL ? reason : peer_outcome_text(outcome));
     }
     s->broken_ms = s->started ? now_ms : s->broken_ms;
     if (!s->packs || now_ms - s->broken_ms >= (outcome == PEER_REFUSED_CONNECTION ? SNAPSHOT_REFUSED_MS : SNAPSHOT_RESUME_MS)) {
@@ -364,6 +368,7 @@ static bool take_offset(struct snapshot_send *s, unsigned status)
     bool has_offset = peer_id_parse(bytes_slice(&s->refusal), &offset) == OK;
     if (s->pairs && status == PACKED_STATUS_WHOLE) {
         s->whole = true;
+        report_snapshot_error(s->conn.peer, NULL);
         release_store(s);
     }
     if (s->pairs && has_offset && offset > s->staged_bytes) {
@@ -484,6 +489,9 @@ static void work_done(uv_work_t *work, int status)
     struct peer_transport *t = s->t;
     s->away = false;
     s->info.bytes = s->read_all ? s->at : s->info.bytes; /* that of pairs was an estimate */
+    if (!s->closed) {
+        report_snapshot(s->conn.peer, s->at, s->info.bytes);
+    }
     if (s->closed) {
         send_free(s);
     } else if (status != 0 || s->err != OK) {
@@ -595,6 +603,7 @@ void send_snapshot_start(struct peer *p, const struct link_action *a)
     if (p->metrics.sending != NULL) {
         gauge_add(p->metrics.sending, 1);
     }
+    report_snapshot(p, 0, 0);
     s->item.run = flush_run;
     s->sign.fire = on_sign;
     s->again.fire = choose_form;

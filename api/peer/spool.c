@@ -459,6 +459,7 @@ static void on_look(struct loop *l, struct loop_timer *timer)
         fail(s, "failed to save KV snapshot", "the sender is too slow");
         return;
     }
+    log_info(s->t->cfg.log, "still receiving database snapshot", F_HEX("remote-snapshot-sender-id", s->from), F_UINT("bytes", written));
     s->came = 0;
     s->waited = s->paused;
     loop_timer_set(l, &s->look, loop_now_ms(l) + SPOOL_LOOK_MS);

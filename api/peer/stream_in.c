@@ -45,9 +45,19 @@ static void stream_free(struct stream_in *s)
     free(s);
 }
 
+/* Only the message stream is reported, because an old etcd may refuse the other one. */
+static void report(const struct stream_in *s, const char *error)
+{
+    if (!s->told && s->stream == PEER_STREAM_MESSAGE) {
+        report_dial(s->q.conn.peer, error);
+    }
+}
+
 static void on_close(struct peer_conn *c)
 {
-    stream_free(CONTAINER_OF(c, struct stream_in, q.conn));
+    struct stream_in *s = CONTAINER_OF(c, struct stream_in, q.conn);
+    report(s, "no answer in time");
+    stream_free(s);
 }
 
 static enum peer_outcome check_answer(struct stream_in *s, unsigned *extras)
@@ -136,6 +146,7 @@ static bool on_data(struct net_call *c, struct slice piece)
 
 static void tell_up(struct stream_in *s)
 {
+    report(s, NULL);
     s->told = true;
     struct link_event ev = {.kind = LINK_EV_DIALED, .conn = s->q.conn.id, .outcome = PEER_OK};
     peer_step(s->q.conn.peer, &ev);
@@ -153,6 +164,7 @@ static void end(struct stream_in *s, enum peer_outcome outcome, bool clean, cons
         .clean = clean,
         .reason = text[0] != '\0' ? text : NULL,
     };
+    report(s, outcome == PEER_FAILED && text[0] != '\0' ? text : peer_outcome_text(outcome));
     stream_free(s);
     peer_step(p, &ev);
 }
