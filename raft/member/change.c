@@ -142,6 +142,7 @@ void change_begin(struct member *m, struct member_op *op)
         return;
     }
     struct census c = take_census(m, op->change->id);
+    c.target_is_marked = op->change->auto_promote;
     enum err e = reconfig_check(&c, op->change->kind);
     if (e == OK && op->change->id == RAFT_NONE) {
         e = ERR_MEMBER_NOT_FOUND; /* raft would take a change of nobody for no change, and succeed */

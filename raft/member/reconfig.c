@@ -53,7 +53,9 @@ enum err reconfig_check(const struct census *c, enum member_change_kind kind)
     case MEMBER_ADD:
         return c->strict ? check_add(c, false) : OK;
     case MEMBER_ADD_LEARNER:
-        return c->strict ? check_add(c, true) : OK;
+        /* etcd refuses a learner while its vote would be needed for a quorum. A marked one gets its
+         * vote only once it has caught up, so it may join while a voter is down. */
+        return c->strict && !c->target_is_marked ? check_add(c, true) : OK;
     case MEMBER_REMOVE:
         return c->strict ? check_remove(c) : OK;
     case MEMBER_UPDATE:

@@ -25,6 +25,7 @@ struct census {
     bool target_learner;
     bool target_active; /* its link is up */
     bool target_is_self;
+    bool target_is_marked; /* it is added as a learner that the leader will promote (promotion.h) */
     uint64_t match;     /* how far its log is known to go; a leader's knowledge */
     uint64_t own_match; /* this member's own */
 };

@@ -29,6 +29,7 @@ static void rules(void **state)
         {"a sixth one, two of five down", MEMBER_ADD, ERR_UNHEALTHY, {.strict = true, .voters = 5, .started = 5, .active = 3}},
         {"a learner does not mind who has started", MEMBER_ADD_LEARNER, OK, {.strict = true, .voters = 3, .started = 1, .active = 3}},
         {"a learner minds who is up", MEMBER_ADD_LEARNER, ERR_UNHEALTHY, {.strict = true, .voters = 3, .started = 3, .active = 2}},
+        {"one that the leader will promote does not", MEMBER_ADD_LEARNER, OK, {.strict = true, .voters = 3, .started = 3, .active = 2, .target_is_marked = true}},
         {"a learner of a single member", MEMBER_ADD_LEARNER, OK, {.strict = true, .voters = 1, .started = 1, .active = 1}},
         {"the only member", MEMBER_REMOVE, ERR_NOT_ENOUGH_STARTED,
          {.strict = true, .voters = 1, .started = 1, .active = 1, .target_known = true, .target_started = true, .target_active = true, .target_is_self = true}},
