@@ -10,6 +10,7 @@
 
 #define BUCKET_SERIES "pintle_backup_offsite_"
 #define LOCAL_SERIES "pintle_backup_local_"
+#define PEER_SERIES "pintle_peer_"
 #define YEAR_10000_S 253402300800.0
 #define FIELD(name) offsetof(struct metric_facts, name)
 
@@ -204,6 +205,34 @@ static void add_release_or_contact(struct metric_facts *metrics, const char *ser
     }
 }
 
+/* `name` is what follows PEER_SERIES. */
+static void add_peer(struct metric_facts *metrics, const char *name, double value)
+{
+    char *rest = strstr(name, "{To=\"");
+    uint64_t id = rest != NULL ? strtoull(rest + strlen("{To=\""), &rest, 16) : 0;
+    struct reported_peer *p = metrics->peers;
+    while (p < metrics->peers + metrics->n_peers && p->id != id) {
+        p++;
+    }
+    if (id == 0 || p == metrics->peers + FACTS_PEERS || value < 0 || value >= (double)INT64_MAX) {
+        return;
+    }
+    metrics->n_peers += p == metrics->peers + metrics->n_peers;
+    p->id = id;
+    const char *error = str_or(after(rest, "\",error=\""), "");
+    if (str_starts(name, "reached{")) {
+        p->is_reached = value > 0;
+        (void)copy_label(error, p->dial_error, sizeof(p->dial_error));
+    } else if (str_starts(name, "snapshot_failing{")) {
+        (void)copy_label(error, p->copy_error, sizeof(p->copy_error));
+    } else if (str_starts(name, "snapshot_sent_bytes{")) {
+        p->is_sending = true;
+        p->sent_bytes = value;
+    } else if (str_starts(name, "snapshot_size_bytes{")) {
+        p->size_bytes = value;
+    }
+}
+
 void metric_facts_add(struct metric_facts *metrics, const char *series, double value)
 {
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
@@ -215,6 +244,9 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
     metrics->bucket.has_bucket |= str_eq(series, BUCKET_SERIES "lag_seconds");
     if (str_eq(series, BUCKET_SERIES "known")) {
         metrics->bucket.is_known = value > 0;
+    }
+    if (str_starts(series, PEER_SERIES)) {
+        add_peer(metrics, after(series, PEER_SERIES), value);
     }
     if (value <= 0) {
         return; /* a labelled series that no longer applies is still exported, as 0 */

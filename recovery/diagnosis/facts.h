@@ -20,6 +20,8 @@
 #define FACTS_FAULTS 16U          /* the same for the faults that it reports */
 #define FACTS_RELEASE_BYTES 32U   /* a longer name of a release is cut */
 #define FACTS_CONTACTS 64U        /* of one member; further ones are left out */
+#define FACTS_PEERS 32U           /* the same for the peers that it reports on */
+#define FACTS_ERROR_BYTES 128U    /* a longer error of a link is cut */
 #define FACTS_PATH_BYTES 256U     /* a longer path is cut */
 #define FACTS_REPAIRS_BYTES 1024U /* a longer text is cut */
 #define FACTS_FORMER_BYTES 4096U  /* of the URLs of former members; further ones are left out */
@@ -61,6 +63,14 @@ struct reported_fault {
     bool is_critical;
 };
 
+/* What a member reports of its way to another (api/peer/report.c). An error is "" if there is none. */
+struct reported_peer {
+    uint64_t id;
+    bool is_reached, is_sending;
+    double sent_bytes, size_bytes;
+    char dial_error[FACTS_ERROR_BYTES], copy_error[FACTS_ERROR_BYTES];
+};
+
 /* The page /metrics. A number is NAN if the member has no such series. */
 struct metric_facts {
     uint64_t member_id;
@@ -87,6 +97,8 @@ struct metric_facts {
     size_t n_certificates;
     struct reported_fault faults[FACTS_FAULTS];
     size_t n_faults;
+    struct reported_peer peers[FACTS_PEERS];
+    size_t n_peers;
 
     /* The remaining fields come from comparing successive readings of the page. */
     bool backup_fails;

@@ -118,10 +118,35 @@ static void report_unstarted(struct judge *j, const struct member_view *m, enum 
     if (judge_is_made_by_up(j)) {
         fix = TEXT("Finish its join, with `%s` on its host.", judge_join(j));
     }
+    if (m->joining.state == JOINING_COPY_FAILS) {
+        fix = m->joining.fix;
+    } else if (m->joining.state == JOINING_UNREACHED) {
+        fix = TEXT("%s Does it run already? %s", fix, m->joining.fix);
+    } else if (j->view->is_led) {
+        fix = TEXT("If it runs, it may be copying the store, which its log shows. %s", fix);
+    }
     FAULT("never-joined", level, TEXT("%s has never started as a member of this cluster", m->name),
-          TEXT("Its peer URL is %s.%s", m->peer_url,
+          TEXT("Its peer URL is %s.%s%s%s", m->peer_url, m->joining.text[0] != '\0' ? " " : "",
+               m->joining.text,
                m->is_learner ? "" : " It counts as a voter that is down, until it has caught up."),
           TEXT("%s%s", fix, removal != NULL ? " Or remove the member:" : ""), STRINGS(removal));
+}
+
+/* Reports a member that has not published its client URL yet. A learner that copies is no fault. */
+static void check_joining(struct judge *j, const struct member_view *m, enum store_level level)
+{
+    if (m->joining.state != JOINING_COPYING && m->joining.state != JOINING_REACHED) {
+        report_unstarted(j, m, level);
+    } else if (!m->is_learner) {
+        FAULT("behind", level, TEXT("%s is still joining", m->name),
+              "It counts as a voter that is down, until it has caught up.",
+              "Wait, and stop no other voter meanwhile.");
+    } else if (m->joining.state == JOINING_REACHED) {
+        UNCHECKED("joining", TEXT("%s runs, and does not serve yet", m->name),
+                  TEXT("The leader reaches it at %s.", m->peer_url),
+                  "Wait until it has caught up. If that lasts, check its log, and the MTU between "
+                  "it and the leader.");
+    }
 }
 
 /* A replacement needs a quorum, and is refused while the leader reaches the member. The user's TLS
@@ -161,7 +186,7 @@ static void check_reach(struct judge *j, const struct member_view *m)
             TEXT("If %s is its address, see \"cluster ID mismatch\" in docs/troubleshooting.md.",
                  m->address));
     } else if (m->reach == REACH_UNSTARTED) {
-        report_unstarted(j, m, level);
+        check_joining(j, m, level);
     } else if (is_unreached && j->view->is_behind_tunnel) {
         UNCHECKED("address", TEXT("%s cannot be reached from here", m->name),
                   "The cluster has a leader, but none of the URLs that it advertises answers.",
@@ -217,6 +242,9 @@ static void check_health(struct judge *j, const struct member_view *m)
                    "other's certificates. For the cause, run%s:",
                    judge_where(j)),
               STRINGS(judge_log(j, NULL)));
+    } else if (m->is_learner && m->status != NULL && m->joining.state == JOINING_UNREACHED) {
+        FAULT("cut-off", STORE_WARN, TEXT("%s takes no connection from the leader", m->name),
+              m->joining.text, m->joining.fix);
     } else if (m->unfit != FIT && m->unfit != UNFIT_NO_LEADER && m->unfit != UNFIT_BEHIND) {
         FAULT("unhealthy", m->unfit == UNFIT_STALLED ? STORE_BAD : STORE_WARN,
               TEXT("%s is unhealthy: %s", m->name, unfit_text(m->unfit)), "",

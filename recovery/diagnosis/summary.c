@@ -19,6 +19,9 @@ const char *store_health_of(const struct member_view *m, const struct store_find
             return f->kind;
         }
     }
+    if (m->joining.state == JOINING_COPYING) {
+        return "copying";
+    }
     return m->is_leaderless ? "no-leader" : m->status != NULL ? "serving" : "unknown";
 }
 
@@ -82,6 +85,8 @@ static void add_member(struct bytes *out, const struct member_view *m, const cha
     add_number(out, "lag", m->lag);
     add_number(out, "store_bytes", m->store_bytes);
     add_number(out, "quota_bytes", m->quota_bytes > 0 ? m->quota_bytes : NAN);
+    add_number(out, "copy_sent_bytes", m->joining.sent_bytes);
+    add_number(out, "copy_size_bytes", m->joining.size_bytes);
     add_number(out, "sync_s", m->sync_s);
     add_number(out, "certificate_expiry_s", m->certificate_s);
     add_number(out, "last_backup_s", m->backup_s);

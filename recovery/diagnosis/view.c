@@ -387,6 +387,7 @@ struct store_view store_view_of(struct arena *a, const struct store_facts *facts
             m->lag = lag_of(m->status, v.leader->status);
             v.needs_time |= isnan(m->lag);
         }
+        m->joining = joining_of(a, v.leader != NULL ? v.leader->metrics : NULL, m->id);
         m->role = m == v.leader ? "leader" : m->role;
         v.needs_time |=
             m->reach == REACH_ASKING || awaits_syncs(m) ||

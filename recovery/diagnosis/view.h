@@ -11,6 +11,7 @@
 
 #include "base/arena.h"
 #include "recovery/diagnosis/facts.h"
+#include "recovery/diagnosis/joining.h"
 
 #define SLOW_SYNC_S 0.05
 #define QUOTA_WARNING 0.8 /* a store is near its quota above this share of it */
@@ -50,6 +51,7 @@ struct member_view {
     size_t n_slow_syncs; /* how many of the newest `syncs_s` in a row are over SLOW_SYNC_S */
     enum bucket_fault bucket_fault;
     struct local_backups backups; /* zeroed unless its metrics report on them */
+    struct joining joining;       /* what the leader reports of it */
 };
 
 struct store_view {

@@ -121,6 +121,12 @@ static void print_text(struct arena *a, const struct store_view *view,
         row += ARRAY_LEN(head);
     }
     table_print_plain(head, ARRAY_LEN(head), TEXT_COLUMNS, cells, view->n_members, stdout);
+    EACH_MEMBER (m, view) {
+        if (m->joining.state == JOINING_COPYING) {
+            (void)printf("\n%s at %s is copying the store: %s.\n", m->name, m->peer_url,
+                         m->joining.text);
+        }
+    }
     print_backups(a, view);
     (void)fputs(findings == NULL ? "\nNo faults.\n" : "", stdout);
     for (const struct store_finding *f = findings; f != NULL; f = f->next) {

@@ -295,6 +295,54 @@ static void each_row_has_its_findings(void **state)
     }
 }
 
+#define TO_B(name, labels, value) "pintle_peer_" name "{To=\"b\"" labels "} " #value "|"
+#define REACHED TO_B("reached", ",error=\"\"", 1)
+#define REFUSED TO_B("reached", ",error=\"connection refused\"", 0)
+#define PREPARING TO_B("snapshot_sent_bytes", "", 0)
+#define SENDING TO_B("snapshot_sent_bytes", "", 3e6) TO_B("snapshot_size_bytes", "", 3e7)
+#define FAILING TO_B("snapshot_failing", ",error=\"no progress\"", 1)
+
+static void a_member_that_joins_is_judged_by_the_leaders_report(void **state)
+{
+    static const char *const none[] = {NULL}, *const urls[][2] = {{"a"}, {"b"}};
+    static const struct {
+        const char *claim, *report;
+        bool is_learner, has_started;
+        const char *health, *kind, *text; /* `text` is part of the detail, or of the progress */
+    } cases[] = {
+        {"a copy", REACHED SENDING, true, false, "copying", "", "3.0 MB of about 30 MB"},
+        {"one without a size", REACHED PREPARING, true, false, "copying", "", "prepares"},
+        {"one that crowds dials out", REFUSED SENDING, true, false, "copying", "", "3.0 MB"},
+        {"a voter's copy", REACHED SENDING, false, false, "behind", "behind", "voter"},
+        {"a futile copy", REACHED SENDING FAILING, true, false, "never-joined", "never-joined",
+         "no progress"},
+        {"a closed port", REFUSED SENDING FAILING, true, false, "never-joined", "never-joined",
+         "connection refused"},
+        {"after the copy", REACHED, true, false, "unknown", "joining", "reaches it"},
+        {"a leader that reports nothing", "", true, false, "never-joined", "never-joined", "URL"},
+        {"a report on another member", "pintle_peer_snapshot_sent_bytes{To=\"c\"} 1", true, false,
+         "never-joined", "never-joined", "URL"},
+        {"a learner whose port has closed", REFUSED, true, true, "cut-off", "cut-off", "refused"},
+        {"a learner that serves", REACHED, true, true, "serving", "", ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct listed_member members[] = {
+            {10, "a", "", urls[0], false},
+            {11, "b", "", cases[i].has_started ? urls[1] : none, cases[i].is_learner}};
+        struct store_facts facts =
+            *view_of(*state, STRINGS(cases[i].report, cases[i].has_started ? "" : NULL))->facts;
+        facts.members = members;
+        const struct store_view view = store_view_of(*state, &facts);
+        const struct store_finding *f = store_findings_of(*state, &view);
+        const char *health = store_health_of(&view.members[1], f);
+        const char *text = f != NULL ? f->detail : view.members[1].joining.text;
+        if (!str_eq(health, cases[i].health) || !str_eq(f != NULL ? f->kind : "", cases[i].kind) ||
+            strstr(text, cases[i].text) == NULL) {
+            fail_msg("%s: %s, %s", cases[i].claim, health, text);
+        }
+    }
+}
+
 static void spans_are_shown_with_their_gaps(void **state)
 {
     const char *series = REPORTS LOCAL("snapshots 2") LOCAL("first_revision 5")
@@ -681,6 +729,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_row_has_its_findings),
+        cmocka_unit_test(a_member_that_joins_is_judged_by_the_leaders_report),
         cmocka_unit_test(spans_are_shown_with_their_gaps),
         cmocka_unit_test(a_pod_gets_the_fixes_of_the_chart),
         cmocka_unit_test(data_is_set_aside_only_on_the_strays_own_word),

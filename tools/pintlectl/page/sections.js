@@ -119,6 +119,10 @@ function role({role}) {
  * @param {Cluster} cluster
  */
 function health(member, cluster) {
+    if (member.copy_sent_bytes !== null && member.copy_size_bytes) {
+        const percent = Math.floor(100 * member.copy_sent_bytes / member.copy_size_bytes);
+        return badge('idle', `Copying: ${percent} %`);
+    }
     if (member.reach !== 'up') {
         const [level, text] = {
             asking: ['idle', 'Asking'], down: ['bad', 'Unreachable'], silent: ['bad', 'No answer'],

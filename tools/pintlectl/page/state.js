@@ -37,6 +37,8 @@
  * @property {boolean} has_metrics those of its source are current, and its own
  * @property {number | null} lag
  * @property {number | null} quota_bytes
+ * @property {number | null} copy_sent_bytes of the store that the leader sends it
+ * @property {number | null} copy_size_bytes
  * @property {LocalBackups | null} backups null if the member does not report on any
  */
 
