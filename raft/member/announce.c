@@ -349,6 +349,27 @@ static void state_at_start(struct member *m)
     }
 }
 
+static void announce_unpublished(const struct member *m)
+{
+    if (m->install != NULL || atomic_load(&m->staging)) {
+        log_info(
+            m->cfg.log, "this member is copying the leader's store, and serves afterwards",
+            LOCAL(m),
+            F_STR("next-step", "wait; `pintlectl status` on another member shows the progress"));
+        return;
+    }
+    log_warn(
+        m->cfg.log, "failed to publish local member to cluster through raft", LOCAL(m),
+        F_NS("publish-timeout", m->request_timeout_ms * 1000000u),
+        F_STR("error", "etcdserver: request timed out"),
+        F_STR("next-step",
+              atomic_load(&m->leader) != RAFT_NONE
+                  ? "this member has a leader, and serves once it has caught up: if that lasts, "
+                    "run `pintlectl status` on another member"
+                  : "clients are served once there is a quorum: start a majority of the "
+                    "members and check that their peer URLs can be reached"));
+}
+
 void announce_turn(struct member *m)
 {
     struct announced *told = &m->announced;
@@ -365,12 +386,7 @@ void announce_turn(struct member *m)
     }
     if (!m->ready_told && m->now_ms >= told->unpublished_at_ms) {
         told->unpublished_at_ms = m->now_ms + m->request_timeout_ms;
-        log_warn(m->cfg.log, "failed to publish local member to cluster through raft", LOCAL(m),
-                 F_NS("publish-timeout", m->request_timeout_ms * 1000000u),
-                 F_STR("error", "etcdserver: request timed out"),
-                 F_STR("next-step",
-                       "clients are served once there is a quorum: start a majority of the "
-                       "members and check that their peer URLs can be reached"));
+        announce_unpublished(m);
     }
 }
 

@@ -153,16 +153,28 @@ enum err past_ask(const struct config *c, const struct member_peer *own, const c
     return OK;
 }
 
+/* Asks once more, so that the error of each URL is logged. */
+static void explain_wait(const struct config *c, const char *const *urls)
+{
+    struct remote_cluster any = {0};
+    bool answers = remote_members(&c->dial, urls, ASK_MS, c->log, &any, NULL) == OK;
+    remote_cluster_deinit(&any);
+    log_warn(c->log, "this member has no data, and waits for a peer that lists it",
+             F_STRS("peer-urls", urls),
+             F_STR("next-step",
+                   answers ? "a peer answers, but does not list it; if this member was removed, or "
+                             "the cluster was restored, run `pintle up --join`"
+                           : "this host cannot reach any of them: start them, or open their peer "
+                             "ports to it; if they have moved, run `pintle up --join`"));
+}
+
 void past_await(const struct config *c, const char *const *urls, struct past *out)
 {
     uint64_t told_ms = 0;
     while (ask_each(c, NULL, urls, NULL, out) == NO_ANSWER) {
         if (told_ms == 0 || clock_now_ms(clock_real()) >= told_ms + AWAIT_LOG_MS) {
             told_ms = clock_now_ms(clock_real());
-            log_warn(c->log, "this member has no data, and waits for a peer that lists it",
-                     F_STRS("peer-urls", urls),
-                     F_STR("next-step", "start the other members; if this one was removed, or the "
-                                        "cluster was restored, run `pintle up --join`"));
+            explain_wait(c, urls);
         }
         (void)poll(NULL, 0, RETRY_MS);
     }
