@@ -1,22 +1,32 @@
 /* ask.c - see ask.h. */
 #include "tools/pintle/up/ask.h"
 
+#include <inttypes.h>
+#include <math.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "api/client/detour.h"
+#include "api/client/metrics_page.h"
 #include "api/proto/insight.pb-c.h"
 #include "base/clock.h"
 #include "base/linked.h"
+#include "base/mem.h"
 #include "base/string_list.h"
 #include "base/thread.h"
+#include "base/timestamp.h"
 #include "base/url.h"
 #include "recovery/diagnosis/facts.h"
+#include "tools/pintle/own_address.h"
+#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 
 #define CONNECT_MS 3000u
 #define CALL_MS 8000u /* longer than a member waits for a proposal */
 #define STATUS_MS 2000u
+#define METRICS_MS 5000u
+#define EXPIRED " expired" /* is in the error, whichever side has refused a certificate's dates */
 
 /* Makes one call on a new connection. It uses no arena, so it may run on any thread. ERR_PERM means
  * that one side has refused the other's certificate. */
@@ -115,12 +125,29 @@ static void *ask_tcp(void *arg)
     return NULL;
 }
 
-static struct question *run_each(struct host *h, const char *const *urls, void *(*ask)(void *))
+/* A whole request spares the member the warning about a broken handshake. A port that refuses the
+ * certificate is open too, since the operator may have narrowed the names that it accepts. */
+static void *ask_peer_port(void *arg)
+{
+    struct question *q = arg;
+    char *url = xasprintf("%s/version", q->url);
+    CURLcode code = metrics_page_get_once(q->tls, url, "", CONNECT_MS, &q->reply);
+    free(url);
+    bytes_deinit(&q->reply);
+    if (code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT ||
+        code == CURLE_COULDNT_RESOLVE_HOST) {
+        q->result = err_set(&q->why, ERR_IO, "%s", curl_easy_strerror(code));
+    }
+    return NULL;
+}
+
+static struct question *run_each(struct host *h, const struct client_tls *tls,
+                                 const char *const *urls, void *(*ask)(void *))
 {
     size_t n = string_list_count(urls);
     struct question *all = xarena_calloc(h->arena, n + 1, sizeof(*all));
     for (size_t i = 0; i < n; i++) {
-        all[i] = (struct question){.tls = &h->tls, .url = urls[i]};
+        all[i] = (struct question){.tls = tls, .url = urls[i]};
         thread_start(&all[i].thread, "ask", ask, &all[i]);
     }
     for (size_t i = 0; i < n; i++) {
@@ -132,7 +159,7 @@ static struct question *run_each(struct host *h, const char *const *urls, void *
 const struct answer *ask_each(struct host *h, const char *const *urls)
 {
     size_t n = string_list_count(urls);
-    struct question *all = run_each(h, urls, ask_status);
+    struct question *all = run_each(h, &h->tls, urls, ask_status);
     struct answer *answers = xarena_calloc(h->arena, n + 1, sizeof(*answers));
     for (size_t i = 0; i < n; i++) {
         const Etcdserverpb__StatusResponse *status =
@@ -152,12 +179,29 @@ const struct answer *ask_each(struct host *h, const char *const *urls)
 const bool *ask_who_listens(struct host *h, const char *const *urls)
 {
     size_t n = string_list_count(urls);
-    const struct question *all = run_each(h, urls, ask_tcp);
+    const struct question *all = run_each(h, &h->tls, urls, ask_tcp);
     bool *listens = xarena_calloc(h->arena, n + 1, sizeof(*listens));
     for (size_t i = 0; i < n; i++) {
         listens[i] = all[i].listens;
     }
     return listens;
+}
+
+const struct answer *ask_peer_ports(struct host *h, const char *const *urls)
+{
+    if (h->peer_tls.cert_file == NULL) {
+        ASSERT(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK); /* before the threads */
+        const struct authorities by_peer_ca = {.client = h->cas.peer};
+        host_check(h, keys_issue_root(h->arena, &by_peer_ca, &h->peer_tls, &h->ec));
+    }
+    size_t n = string_list_count(urls);
+    const struct question *all = run_each(h, &h->peer_tls, urls, ask_peer_port);
+    struct answer *answers = xarena_calloc(h->arena, n + 1, sizeof(*answers));
+    for (size_t i = 0; i < n; i++) {
+        answers[i] =
+            (struct answer){.url = urls[i], .error = all[i].result != OK ? all[i].why.text : NULL};
+    }
+    return answers;
 }
 
 bool ask_is_under_repair(const Etcdserverpb__StatusResponse *status)
@@ -247,7 +291,8 @@ static void search_once(struct host *h, const char *const *urls, struct search *
     for (const struct answer *m = ask_each(h, urls); m->url != NULL; m++) {
         const char *problem = "";
         struct target other;
-        s->n_refused += m->is_refused;
+        /* With TLS 1.3, a member refuses this host's certificate only after the handshake. */
+        s->n_refused += m->is_refused || (m->status == NULL && strstr(m->error, EXPIRED) != NULL);
         s->has_status |= m->status != NULL;
         s->has_peer |= m->status != NULL && m->status->header->cluster_id == h->record.cluster_id &&
                        m->status->header->member_id != h->record.member_id;
@@ -297,24 +342,70 @@ const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint
     return NULL;
 }
 
+const char *ask_explain_own_address(struct host *h, const char *const *urls)
+{
+    STRINGS_EACH (url, urls) {
+        const char *address = str_of_slice(h->arena, url_split(slice_str(*url)).host.name);
+        const char *port = str_of_slice(h->arena, url_split(slice_str(*url)).host.port);
+        if (own_address_bind_error(address, port) == 0) {
+            return str_printf(
+                h->arena,
+                "\nThis host has the address %s too, so it has dialed itself. Hosts behind NAT, as "
+                "under Vagrant, can all have the same one. Unless this host replaces that member, "
+                "run `pintle up --address` there with an address that other hosts reach, and join "
+                "with a new invitation.",
+                address);
+        }
+    }
+    return "";
+}
+
+/* Certificates of `pintle up` are valid from 1970, and for at least a month from their issuer's date.
+ * So one that has expired shows that two clocks are weeks apart. */
+static const char *explain_refusal(struct host *h, const char *problems)
+{
+    if (strstr(problems, EXPIRED) != NULL) {
+        char date[TIMESTAMP_BYTES];
+        (void)timestamp_format((int64_t)(clock_wall_ns(clock_real()) / 1000u), TIMESTAMP_SECONDS,
+                               date);
+        return str_printf(h->arena,
+                          "a certificate counts as expired, so this host's clock or a member's is "
+                          "wrong. The date here is %s. Compare it with `date -u` on the members, "
+                          "correct the wrong clock, and repeat this command.",
+                          date);
+    }
+    return strstr(problems, " mismatch") != NULL
+               ? "the members' certificates do not name these addresses. Ask a member at the "
+                 "address that `pintlectl member list` shows, or add the name there with --tls-san."
+               : "the members have other CAs. If those were replaced, get a new invitation.";
+}
+
+static const char *explain_silence(struct host *h, const char *const *urls)
+{
+    const char *own = ask_explain_own_address(h, urls);
+    return own[0] != '\0'
+               ? own
+               : "\nIf these members run, open their client and peer ports to this host.";
+}
+
 struct target ask_target(struct host *h, const char *const *urls)
 {
     uint64_t end_ms = ask_deadline_ms(h);
     struct search s;
     for (search_once(h, urls, &s); s.found.url == NULL; search_once(h, urls, &s)) {
         bool is_late = clock_now_ms(clock_real()) >= end_ms;
-        /* Blame the CAs at once if every URL refuses them. But an old invitation often also lists a
-         * member that no longer exists. So at the deadline it is enough that some URLs refuse and
-         * the others are silent. */
+        /* Blame the certificates at once if every URL refuses them. But an old invitation often also
+         * lists a member that no longer exists. So at the deadline it is enough that some URLs
+         * refuse and the others are silent. */
         if (s.n_refused == string_list_count(urls) ||
             (is_late && s.n_refused > 0 && !s.has_status)) {
-            host_fail(h,
-                      "the members have other CAs. If those were replaced, get a new invitation.%s",
-                      s.problems);
+            host_fail(h, "%s%s", explain_refusal(h, s.problems), s.problems);
         }
         if (is_late) {
-            host_fail(h, "no member with a quorum answers, so nothing was changed.%s%s", s.problems,
-                      host_moved_advice(h));
+            bool is_new = h->record.phase != PHASE_MEMBER && !s.has_status;
+            host_fail(h, "no member with a quorum answers%s.%s%s%s",
+                      h->added.peer_url == NULL ? ", so nothing was changed" : " any more",
+                      s.problems, is_new ? explain_silence(h, urls) : "", host_moved_advice(h));
         }
         (void)poll(NULL, 0, ASK_PAUSE_MS);
     }
@@ -354,6 +445,44 @@ uint64_t ask_deadline_ms(const struct host *h)
         patience_ms = (uint64_t)MAX(h->flags.values[i].number, 0) / 1000000u;
     }
     return clock_now_ms(clock_real()) + patience_ms;
+}
+
+/* --- the leader's report --- */
+
+const char *ask_leaders_page(struct host *h, const struct target *target)
+{
+    const struct known_member *leader = host_record_find(target->members, target->leader_id);
+    struct bytes body = {0};
+    const char *url = str_printf(h->arena, "%s/metrics", leader != NULL ? leader->client_url : "");
+    CURLcode code = metrics_page_get_once(&h->tls, url, "", METRICS_MS, &body);
+    const char *page = str_take_bytes(h->arena, &body);
+    return code == CURLE_OK && strstr(page, "\netcd_server_is_leader 1\n") != NULL ? page : NULL;
+}
+
+bool ask_leader_has_link(struct host *h, const struct target *target, const char *page,
+                         uint64_t member_id)
+{
+    const char *link = str_printf(
+        h->arena, "\netcd_network_active_peers{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"} 1\n",
+        target->leader_id, member_id);
+    return member_id == target->leader_id || (page != NULL && strstr(page, link) != NULL);
+}
+
+struct joining ask_joining(struct host *h, const char *page, uint64_t member_id)
+{
+    struct metric_facts *leader = xarena_alloc(h->arena, sizeof(*leader));
+    metric_facts_init(leader);
+    for (const char *at = str_or(page, ""); (at = strstr(at, "\npintle_peer_")) != NULL;) {
+        at++;
+        char *series = str_of_slice(h->arena, slice_of(at, strcspn(at, "\n")));
+        char *space = strrchr(series, ' ');
+        double value = space != NULL ? strtod(space, NULL) : NAN;
+        if (isfinite(value)) {
+            *space = '\0';
+            metric_facts_add(leader, series, value);
+        }
+    }
+    return joining_of(h->arena, leader, member_id);
 }
 
 enum err ask_set_note(struct host *h, const struct target *target, const char *kind,

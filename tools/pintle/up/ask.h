@@ -10,6 +10,7 @@
 #define TOOLS_PINTLE_UP_ASK_H
 
 #include "api/proto/rpc.pb-c.h"
+#include "recovery/diagnosis/joining.h"
 #include "tools/pintle/up/host.h"
 
 /* How long a command waits by default for a quorum, or repeats a change that the cluster
@@ -40,6 +41,8 @@ const bool *ask_who_listens(struct host *h, const char *const *urls);
 /* Ask all URLs for their status. The answers are in the order of `urls`, and one with a NULL url
  * ends the list. */
 const struct answer *ask_each(struct host *h, const char *const *urls);
+/* The same for peer URLs. An answer has no status, and its error is NULL if the port is open. */
+const struct answer *ask_peer_ports(struct host *h, const char *const *urls);
 bool ask_is_under_repair(const Etcdserverpb__StatusResponse *status);
 
 /* When to stop waiting for a cluster, from now: after ASK_PATIENCE_MS, unless --timeout is given. */
@@ -57,6 +60,16 @@ const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint
 struct target ask_target(struct host *h, const char *const *urls);
 /* The same for this host's own cluster. */
 struct target ask_own_cluster(struct host *h);
+/* A paragraph for an error, if one of these URLs of other members leads to this host; else "". */
+const char *ask_explain_own_address(struct host *h, const char *const *urls);
+
+/* The leader's /metrics, or NULL. The next two functions read it, and take NULL too. */
+const char *ask_leaders_page(struct host *h, const struct target *target);
+/* Whether the member is the leader, or has a connection with it. Every release says that. */
+bool ask_leader_has_link(struct host *h, const struct target *target, const char *page,
+                         uint64_t member_id);
+struct joining ask_joining(struct host *h, const char *page, uint64_t member_id);
+
 /* Add a note (state/notes.h) if `is_wanted`, and otherwise delete it. No call is made if the
  * target's roles show that there is nothing to do. */
 MUST_CHECK enum err ask_set_note(struct host *h, const struct target *target, const char *kind,

@@ -17,6 +17,7 @@
 #include "recovery/offsite/janitor.h"
 #include "tools/pintle/state/erase.h"
 #include "tools/pintle/state/keys.h"
+#include "tools/pintle/up/way.h"
 #include "wal/note.h"
 #include "wal/repair.h"
 
@@ -30,6 +31,7 @@ _Noreturn void host_fail(struct host *h, const char *fmt, ...)
     text = str_printf(h->arena, "%s%s", text, str_or(h->undone, ""));
     (void)fprintf(stderr, "Error: %s\n", text);
     janitor_end();
+    way_withdraw(h);
     host_resume(h);
     (void)host_report(h, text); /* the status says that it has failed */
     exit(1);

@@ -23,6 +23,16 @@
 #define HOST_JOURNAL "`sudo journalctl -eu pintle`"
 #define HOST_JOIN_COMMAND "ssh MEMBER sudo pintle invite | sudo pintle up --join -"
 
+/* The learner that a join has asked the cluster to add. */
+struct added_learner {
+    const char *peer_url; /* NULL: there is none */
+    uint64_t cluster_id;
+    const char *const *urls; /* at which that cluster is asked */
+    /* The host had the CAs' keys before, and the cluster may have stopped to count it as a former
+     * host. Until the record has the learner's id, only the learner shows that the host exists. */
+    bool stands_for_keys;
+};
+
 /* Settings are lists of "flag=value", with the names of the server's flags. */
 struct host {
     struct arena *arena; /* owned until the process ends */
@@ -48,12 +58,14 @@ struct host {
 
     /* The CAs that the command uses, and that host_write_state will write. */
     struct authorities cas;
-    struct client_tls tls; /* a certificate for the user root, issued by `cas` */
+    struct client_tls tls;      /* a certificate for the user root, issued by `cas` */
+    struct client_tls peer_tls; /* one for the peer ports, once ask_peer_ports has needed it */
 
     struct member_swap swap; /* holds the lock on the data directory after host_stop */
     bool has_stopped_service;
     /* If positive, a restore listens at the client port with it, until the member takes over. */
     int claim_fd;
+    struct added_learner added; /* host_fail removes it again (way.h) */
 
     const char *unit; /* the service's unit with its drop-ins, once a trial has needed it */
     unsigned n_trials;
@@ -179,6 +191,13 @@ void host_stop(struct host *h);
 void host_start(struct host *h, const char *next_steps);
 /* Unlock the data directory, and start the service again if host_stop found it running. */
 void host_resume(struct host *h);
+
+/* --- copy.c --- */
+
+/* Call this repeatedly while the service is not ready, with *ask_at_ms 0 at first. It prints the
+ * progress of a copy, which postpones *end_ms unless --timeout was given. After *end_ms it fails if
+ * the leader knows the cause, and else returns false. */
+bool host_follow_copy(struct host *h, uint64_t *ask_at_ms, uint64_t *end_ms);
 
 /* --- settings.c --- */
 

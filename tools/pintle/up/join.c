@@ -1,7 +1,8 @@
 /* join.c - `pintle up --join`.
  *
  * The cluster is changed first, and then the host. If the command is interrupted in between, the
- * cluster has a learner that never started, and the repeated command finds it by its address.
+ * cluster has a learner that never started, and the repeated command finds it by its address. If
+ * the command fails instead, host_fail removes that learner (way.h).
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -20,6 +21,7 @@
 #include "tools/pintle/state/statement.h"
 #include "tools/pintle/up/ask.h"
 #include "tools/pintle/up/own_log.h"
+#include "tools/pintle/up/way.h"
 
 #define METRICS_MS 5000u
 #define DATE_PAUSE_MS 20
@@ -227,35 +229,19 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
 
 /* --- changing the cluster. These leave an error's cause in h->ec, and the caller retries. --- */
 
-static enum err read_leaders_metrics(struct host *h, const struct target *target, const char **page)
-{
-    const struct known_member *leader = host_record_find(target->members, target->leader_id);
-    struct bytes body = {0};
-    const char *url = str_printf(h->arena, "%s/metrics", leader != NULL ? leader->client_url : "");
-    CURLcode code = metrics_page_get_once(&h->tls, url, "", METRICS_MS, &body);
-    *page = str_take_bytes(h->arena, &body);
-    return code == CURLE_OK && strstr(*page, "\netcd_server_is_leader 1\n") != NULL
-               ? OK
-               : err_set(&h->ec, ERR_IO, "the leader does not say which members it reaches");
-}
-
 static enum err check_replacement(struct host *h, const struct join *j)
 {
     const struct target *target = &j->target;
-    const char *page = NULL;
-    if (read_leaders_metrics(h, target, &page) != OK) {
-        return ERR_IO;
+    const char *page = ask_leaders_page(h, target);
+    if (page == NULL) {
+        return err_set(&h->ec, ERR_IO, "the leader does not say which members it reaches");
     }
     const struct answer *answers = ask_each(h, ask_urls_of(h, target->members));
     struct peer_facts peers[RECORD_MEMBERS_MAX];
     size_t n = 0;
     LINKED_EACH (m, target->members) {
-        const char *link = str_printf(h->arena,
-                                      "\netcd_network_active_peers{Local=\"%" PRIx64
-                                      "\",Remote=\"%" PRIx64 "\"} 1\n",
-                                      target->leader_id, m->id);
-        peers[n] = (struct peer_facts){
-            .member = m, .is_reached = m->id == target->leader_id || strstr(page, link) != NULL};
+        peers[n] = (struct peer_facts){.member = m,
+                                       .is_reached = ask_leader_has_link(h, target, page, m->id)};
         for (const struct answer *answer = answers; answer->url != NULL; answer++) {
             if (answer->status != NULL && answer->status->header->member_id == m->id) {
                 peers[n].answers = true;
@@ -298,6 +284,9 @@ static enum err add_learner(struct host *h, const struct join *j)
     request.peerurls = &url;
     request.n_peerurls = 1;
     request.islearner = request.autopromote = true;
+    h->added = (struct added_learner){
+        url, j->target.cluster_id,
+        string_list_union(h->arena, STRINGS(j->target.url), j->target.voter_urls), false};
     return err_wrap(&h->ec,
                     ask_call(h, j->target.url, "Cluster/MemberAdd", &request.base, NULL, NULL),
                     "cannot add this host");
@@ -310,6 +299,9 @@ static void get_listed(struct host *h, struct join *j)
 {
     const char *const *urls = endpoints_of(h, &j->invitation);
     decide(h, j, urls);
+    if (j->plan.verdict != JOIN_STAY) {
+        way_check_out(h, urls, j->target, j->plan.self);
+    }
     if (!h->is_service) {
         /* If the member is running in another terminal, this fails, before the cluster is
          * changed. */
@@ -390,6 +382,22 @@ static bool is_needed_for_quorum(struct host *h, const struct join *j)
            ask_peers_lack_quorum(h, endpoints_of(h, &j->invitation));
 }
 
+static bool is_recorded(const struct host *h, const struct join *j)
+{
+    return h->record.cluster_id == j->target.cluster_id &&
+           h->record.member_id == j->plan.self->id && h->record.phase != PHASE_REMOVED;
+}
+
+/* Whether the service is copying the store for an earlier run of this join. A restart would begin the
+ * copy again, so a script that repeats the join might never see its end. */
+static bool is_copying(struct host *h, const struct join *j)
+{
+    return h->is_service && j->data.kind != DATA_MEMBER && is_recorded(h, j) &&
+           !host_has_changes(h) &&
+           ask_joining(h, ask_leaders_page(h, &j->target), j->plan.self->id).state ==
+               JOINING_COPYING;
+}
+
 void up_join_run(struct host *h)
 {
     struct join j = {.invitation = host_read_invitation(h, flag_text(&h->flags, OPT_JOIN))};
@@ -408,6 +416,15 @@ void up_join_run(struct host *h)
         return;
     }
     get_listed(h, &j);
+    if (is_copying(h, &j)) {
+        host_start(h, "");
+        return;
+    }
+    if (j.plan.verdict != JOIN_STAY) {
+        host_stop(h);
+        way_check_in(h, endpoints_of(h, &j.invitation), j.plan.self);
+    }
+    h->added.stands_for_keys = host_has_keys(h);
     host_note_join(h, &j.target, j.plan.self, j.plan.verdict == JOIN_STAY);
     if (j.plan.verdict == JOIN_STAY) {
         printf("This host is a member of that cluster already, and keeps its data.\n");
@@ -416,9 +433,7 @@ void up_join_run(struct host *h)
         printf("The cluster lists this address as %s, so this host heals under that member's id.\n",
                j.plan.name);
     }
-    bool is_recorded = h->record.cluster_id == j.target.cluster_id &&
-                       h->record.member_id == j.plan.self->id && h->record.phase != PHASE_REMOVED;
-    if (j.plan.verdict != JOIN_STAY || !is_recorded || host_has_changes(h)) {
+    if (j.plan.verdict != JOIN_STAY || !is_recorded(h, &j) || host_has_changes(h)) {
         host_stop(h);
         /* Read the data directory again. A member that was waiting for its data may have received
          * some before it stopped, and one that was serving may have taken writes. */

@@ -199,6 +199,7 @@ static const Etcdserverpb__StatusResponse *await_service(struct host *h, const c
 {
     uint64_t now_ms = clock_now_ms(clock_real());
     uint64_t end_ms = now_ms + (uint64_t)MAX(flag_number(&h->flags, OPT_TIMEOUT), 0) / 1000000u;
+    uint64_t ask_at_ms = 0;
     uint64_t refusal_ms = 0;
     const char *refusal = NULL;
     const Etcdserverpb__StatusResponse *status = NULL;
@@ -209,7 +210,7 @@ static const Etcdserverpb__StatusResponse *await_service(struct host *h, const c
             host_fail(h, "%s", refusal);
         }
         check_process(h);
-        if (clock_now_ms(clock_real()) >= end_ms) {
+        if (!host_follow_copy(h, &ask_at_ms, &end_ms)) {
             host_fail(h,
                       "the member is not ready yet. It may be fetching a large store, or waiting "
                       "for a quorum, and goes on by itself. See " HOST_JOURNAL
