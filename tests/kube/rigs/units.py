@@ -133,7 +133,7 @@ class Unit:
             variables.get(word[1:], "").split() if word.startswith("$") else [word]))
         if not os.path.exists(program) and not os.path.exists(f"{self.home}/{NO_PACKAGE}"):
             program = program.removeprefix("/usr/local/bin/")
-        user = self.value("X-User") if not line.startswith("+") else ""
+        user = "" if line.lstrip("-").startswith("+") else self.value("X-User")
         as_user = {"user": user, "group": user, "extra_groups": []} if user else {}
         kind, _, path = self.value("StandardOutput").partition(":")
         with open(path, "wb") if kind == "file" else contextlib.nullcontext() as output:
