@@ -265,6 +265,7 @@ static enum err describe(struct host *h, const struct answer *voter, struct targ
                                first_of(m->clienturls, m->n_clienturls));
         known->next = (struct known_member *)(uintptr_t)out->members;
         out->members = known;
+        out->n_voters += !m->islearner;
         if (!m->islearner && known->client_url[0] != '\0') {
             out->voter_urls = string_list_with(h->arena, out->voter_urls, known->client_url);
         }

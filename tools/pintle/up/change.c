@@ -6,44 +6,27 @@
 
 /* --- before --- */
 
-/* The members of this host's cluster. NULL unless it has a quorum. */
-static const Etcdserverpb__MemberListResponse *list_members(struct host *h)
-{
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    request.linearizable = true;
-    const Etcdserverpb__MemberListResponse *list = NULL;
-    for (const struct answer *m = ask_each(h, ask_urls_of(h, h->record.members));
-         m->url != NULL && list == NULL; m++) {
-        if (m->status != NULL && m->status->header->cluster_id == h->record.cluster_id &&
-            m->status->leader != 0 && !m->status->islearner) {
-            (void)!ask_call(h, m->url, "Cluster/MemberList", &request.base,
-                            &etcdserverpb__member_list_response__descriptor, &list);
-        }
-    }
-    h->ec = (struct err_ctx){{0}};
-    return list;
-}
-
 void host_check_restart(struct host *h)
 {
     if (!h->is_service || flag_yes(&h->flags, OPT_FORCE) || !host_has_changes(h) ||
         !host_service_has_process(h)) {
         return;
     }
-    const Etcdserverpb__MemberListResponse *list = list_members(h);
-    struct restart_facts facts = {0};
-    const char *const *urls = NULL, *const *missing = NULL;
-    for (size_t i = 0; list != NULL && i < list->n_members; i++) {
-        const Etcdserverpb__Member *m = list->members[i];
-        facts.n_voters += !m->islearner;
-        facts.is_voter |= !m->islearner && m->id == h->record.member_id;
-        if (!m->islearner && m->id != h->record.member_id && m->n_clienturls > 0) {
-            urls = string_list_with(h->arena, urls, m->clienturls[0]);
-        }
+    const struct target *cluster =
+        ask_quorum_of(h, ask_urls_of(h, h->record.members), h->record.cluster_id);
+    const struct known_member *self =
+        cluster != NULL ? host_record_find(cluster->members, h->record.member_id) : NULL;
+    if (self == NULL) {
+        return;
     }
-    for (const struct answer *m = ask_each(h, urls); m->url != NULL; m++) {
-        bool is_ready = m->status != NULL &&
-                        m->status->header->cluster_id == h->record.cluster_id &&
+    struct restart_facts facts = {.is_voter = str_in(self->client_url, cluster->voter_urls),
+                                  .n_voters = cluster->n_voters};
+    const char *const *missing = NULL;
+    for (const struct answer *m = ask_each(h, cluster->voter_urls); m->url != NULL; m++) {
+        if (str_eq(m->url, self->client_url)) {
+            continue;
+        }
+        bool is_ready = m->status != NULL && m->status->header->cluster_id == cluster->cluster_id &&
                         m->status->leader != 0 && !ask_is_under_repair(m->status);
         facts.n_others_ready += is_ready;
         missing = is_ready ? missing : string_list_with(h->arena, missing, m->url);

@@ -94,6 +94,7 @@ struct target {
     const char *const *restored_from; /* names of the histories that it was restored from */
     const struct given_up *given_up;
     const char *const *roles, *const *voter_urls;
+    size_t n_voters; /* with those that have never started, and so have no URL */
 };
 
 struct join_facts {
