@@ -47,6 +47,17 @@ class OneHost(Case):
         a.up()
         self.assertEqual((self.ids(a), self.keys(a)), (before, ["key"]))
 
+    def test_a_state_directory_in_which_others_can_write_is_closed(self):
+        a = self.hosts.add("a")
+        a.state_dir.mkdir()
+        for mode, flag, status in (0o777, "--dry-run", 0), (0o1777, "--name=", 1):
+            a.state_dir.chmod(mode)
+            self.assertIn("lets other users write", a.run("up", flag, status=status))
+            self.assertEqual(a.state_dir.stat().st_mode & 0o7777, mode)
+        a.state_dir.chmod(0o777)
+        self.assertIn(f"the mode of {a.state_dir} was changed", a.up().said())
+        self.assertEqual(a.state_dir.stat().st_mode & 0o022, 0)
+
     def test_a_user_other_than_root_needs_no_directories(self):
         home = self.hosts.root / "home"
         home.mkdir()

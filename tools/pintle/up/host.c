@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "api/task/systemctl.h"
@@ -146,6 +147,19 @@ void host_open(struct host *h)
     host_aim_at_member(h);
 }
 
+/* Whoever can write in the directory can replace the record or the settings. One with the sticky bit
+ * serves other programs too, so it keeps its mode. */
+static void close_directory(const struct host *h, const char *path)
+{
+    struct stat found;
+    if (stat(path, &found) == 0 && (found.st_mode & (S_IWGRP | S_IWOTH)) != 0) {
+        bool is_closed = !h->is_dry_run && (found.st_mode & S_ISVTX) == 0 &&
+                         chmod(path, found.st_mode & 07755) == 0;
+        printf("Warning: the mode of %s %s other users write there. Check its files.\n", path,
+               is_closed ? "was changed, because it let" : "lets");
+    }
+}
+
 void host_lock(struct host *h)
 {
     h->is_service = h->is_system && has_service(h);
@@ -159,6 +173,9 @@ void host_lock(struct host *h)
                       : file_error(h->arena, "lock", h->state_dir));
     }
     host_write_as_root(h);
+    STRINGS_EACH (path, STRINGS(h->state_dir, h->is_system ? SYSTEM_SETTINGS_DIR : NULL)) {
+        close_directory(h, *path);
+    }
     /* Read the files again, because another command may have changed them before this one got the
      * lock. */
     host_open(h);
