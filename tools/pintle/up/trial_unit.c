@@ -17,7 +17,7 @@
 
 /* The end of a trial must run none of the service's commands, and delete none of its files. */
 #define TRIAL_SETTINGS                                                                             \
-    "[Unit]\nDefaultDependencies=no\nCollectMode=inactive-or-failed\n"                             \
+    "[Unit]\nDefaultDependencies=no\nCollectMode=inactive-or-failed\nFailureAction=none\n"         \
     "[Service]\nType=oneshot\nRemainAfterExit=no\nRestart=no\nRestartForceExitStatus=\n"           \
     "TimeoutStartSec=120\nRuntimeDirectoryPreserve=yes\nPIDFile=\nStandardError=journal\n"         \
     "ExecCondition=\nExecStartPre=\nExecStart=\nExecStartPost=\nExecStop=\nExecStopPost=\n"
