@@ -192,24 +192,15 @@ static const char *label_in(const char *series, const char *prefix, const char *
     return label != NULL ? label + strlen(name) : NULL;
 }
 
-static void add_release_or_contact(struct metric_facts *metrics, const char *series, double value)
+static void add_peer(struct metric_facts *metrics, const char *series, double value)
 {
-    const char *release = label_in(series, "pintle_build_info{", "release=\"");
-    if (release != NULL) {
-        (void)copy_label(release, metrics->release, sizeof(metrics->release));
-    }
     const char *remote = label_in(series, "etcd_network_active_peers{", "Remote=\"");
     metrics->tells_contacts |= remote != NULL;
-    if (remote != NULL && value > 0 && metrics->n_contacts < FACTS_CONTACTS) {
-        metrics->contacts[metrics->n_contacts++] = strtoull(remote, NULL, 16);
-    }
-}
-
-/* `name` is what follows PEER_SERIES. */
-static void add_peer(struct metric_facts *metrics, const char *name, double value)
-{
-    char *rest = strstr(name, "{To=\"");
-    uint64_t id = rest != NULL ? strtoull(rest + strlen("{To=\""), &rest, 16) : 0;
+    /* A removed member keeps its series of contact, as 0, and so must not take a place. */
+    const char *id_text =
+        remote != NULL && value > 0 ? remote : label_in(series, PEER_SERIES, "{To=\"");
+    char *rest = NULL;
+    uint64_t id = id_text != NULL ? strtoull(id_text, &rest, 16) : 0;
     struct reported_peer *p = metrics->peers;
     while (p < metrics->peers + metrics->n_peers && p->id != id) {
         p++;
@@ -219,6 +210,8 @@ static void add_peer(struct metric_facts *metrics, const char *name, double valu
     }
     metrics->n_peers += p == metrics->peers + metrics->n_peers;
     p->id = id;
+    p->is_in_contact |= remote != NULL;
+    const char *name = str_or(after(series, PEER_SERIES), "");
     const char *error = str_or(after(rest, "\",error=\""), "");
     if (str_starts(name, "reached{")) {
         p->is_reached = value > 0;
@@ -240,14 +233,15 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
             set_number(metrics, i, value);
         }
     }
-    add_release_or_contact(metrics, series, value);
+    const char *release = label_in(series, "pintle_build_info{", "release=\"");
+    if (release != NULL) {
+        (void)copy_label(release, metrics->release, sizeof(metrics->release));
+    }
     metrics->bucket.has_bucket |= str_eq(series, BUCKET_SERIES "lag_seconds");
     if (str_eq(series, BUCKET_SERIES "known")) {
         metrics->bucket.is_known = value > 0;
     }
-    if (str_starts(series, PEER_SERIES)) {
-        add_peer(metrics, after(series, PEER_SERIES), value);
-    }
+    add_peer(metrics, series, value);
     if (value <= 0) {
         return; /* a labelled series that no longer applies is still exported, as 0 */
     }
@@ -281,6 +275,16 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
         (void)snprintf(metrics->former_urls + len, FACTS_FORMER_BYTES - len, "%.*s ", (int)url.len,
                        (const char *)url.data);
     }
+}
+
+struct reported_peer metric_facts_peer(const struct metric_facts *metrics, uint64_t id)
+{
+    for (size_t i = 0; metrics != NULL && i < metrics->n_peers; i++) {
+        if (metrics->peers[i].id == id) {
+            return metrics->peers[i];
+        }
+    }
+    return (struct reported_peer){0};
 }
 
 bool client_facts_has(const struct client_facts *clients, const char *user, int64_t until_s)

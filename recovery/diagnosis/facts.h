@@ -19,8 +19,7 @@
 #define FACTS_CERTIFICATES 8U     /* of one member; further ones are left out */
 #define FACTS_FAULTS 16U          /* the same for the faults that it reports */
 #define FACTS_RELEASE_BYTES 32U   /* a longer name of a release is cut */
-#define FACTS_CONTACTS 64U        /* of one member; further ones are left out */
-#define FACTS_PEERS 32U           /* the same for the peers that it reports on */
+#define FACTS_PEERS 32U           /* that one member reports on; further ones are left out */
 #define FACTS_ERROR_BYTES 128U    /* a longer error of a link is cut */
 #define FACTS_PATH_BYTES 256U     /* a longer path is cut */
 #define FACTS_REPAIRS_BYTES 1024U /* a longer text is cut */
@@ -66,6 +65,7 @@ struct reported_fault {
 /* What a member reports of its way to another (api/peer/report.c). An error is "" if there is none. */
 struct reported_peer {
     uint64_t id;
+    bool is_in_contact; /* whichever side has connected; etcd and 0.7 report only this */
     bool is_reached, is_sending;
     double sent_bytes, size_bytes;
     char dial_error[FACTS_ERROR_BYTES], copy_error[FACTS_ERROR_BYTES];
@@ -76,10 +76,6 @@ struct metric_facts {
     uint64_t member_id;
     bool is_pintle;
     char release[FACTS_RELEASE_BYTES]; /* Pintle's */
-    /* The members that it is in contact with. Without `tells_contacts`, that is unknown. */
-    bool tells_contacts;
-    uint64_t contacts[FACTS_CONTACTS];
-    size_t n_contacts;
     enum unfit unfit;
     double has_leader, is_leader, other_cluster, started_s;
     double n_keys, compact_revision, compacted_s, auto_compacts, compacts_near_quota;
@@ -99,6 +95,7 @@ struct metric_facts {
     size_t n_faults;
     struct reported_peer peers[FACTS_PEERS];
     size_t n_peers;
+    bool tells_contacts; /* otherwise it is unknown which peers it is in contact with */
 
     /* The remaining fields come from comparing successive readings of the page. */
     bool backup_fails;
@@ -185,6 +182,8 @@ void status_facts_add_error(struct status_facts *status, const char *text);
 void metric_facts_init(struct metric_facts *metrics);
 /* Parse one sample of /metrics. `series` is the name with its labels, and `value` is finite. */
 void metric_facts_add(struct metric_facts *metrics, const char *series, double value);
+/* The report on that peer. It is zeroed if there is none, or if `metrics` is NULL. */
+struct reported_peer metric_facts_peer(const struct metric_facts *metrics, uint64_t id);
 
 /* Add one client connection. Those with the same certificate count as one. */
 void client_facts_add(struct client_facts *clients, const char *user, const char *address,

@@ -9,10 +9,7 @@
 
 struct joining joining_of(struct arena *a, const struct metric_facts *leader, uint64_t member_id)
 {
-    struct reported_peer p = {0};
-    for (size_t i = 0; leader != NULL && i < leader->n_peers; i++) {
-        p = leader->peers[i].id == member_id ? leader->peers[i] : p;
-    }
+    const struct reported_peer p = metric_facts_peer(leader, member_id);
     /* A copy that fills a thin link can make the leader's other connections time out. */
     if (p.is_sending && p.copy_error[0] == '\0') {
         return p.size_bytes == 0

@@ -262,10 +262,7 @@ static void count_voters(struct store_view *v)
     for (struct member_view *m = v->members; m < v->members + v->n_members; m++) {
         bool is_silent = m->reach == REACH_DOWN || m->reach == REACH_SILENT ||
                          m->reach == REACH_UNSTARTED || m->reach == REACH_FOREIGN;
-        m->is_absent = is_silent;
-        for (size_t i = 0; leader != NULL && i < leader->n_contacts; i++) {
-            m->is_absent &= leader->contacts[i] != m->id;
-        }
+        m->is_absent = is_silent && !metric_facts_peer(leader, m->id).is_in_contact;
         if (!m->is_learner && v->facts->n_members > 0) {
             v->n_voters++;
             v->n_answering_voters += !is_silent && m->reach != REACH_ASKING;
