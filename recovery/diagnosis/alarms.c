@@ -270,7 +270,7 @@ void alarms_check_compaction(struct judge *j, const struct member_view *leader)
             FAULT("no-compaction", STORE_WARN, "The store grows without compaction",
                   TEXT("It keeps %.0f revisions of %.0f keys.%s", n_revisions, x->n_keys,
                        tells_setting ? "" : " This fault stays until the next compaction."),
-                  "Limit the age of the history.");
+                  "Limit the age of the history, which needs restarts.");
         bool takes_auto = judge_is_made_by_up(j) && !isnan(x->compacts_near_quota);
         judge_add_setting(j, f, "To keep eight hours", "auto-compaction-retention",
                           takes_auto ? "auto" : "8h", NULL);
@@ -294,7 +294,7 @@ void alarms_check_compression(struct judge *j, const struct member_view *m)
                       TEXT("%s has a plain store among compressed ones", m->name),
                       TEXT("It will reach its quota long before %s, and then stop all writes.",
                            other->name),
-                      "Its values need compression too.");
+                      "Its values need compression too, which takes a restart.");
             if (isnan(own->plain_bytes)) {
                 judge_add_step(j, f, NEEDS_SPARE_VOTER,
                                "Upgrade it to Pintle 0.7 or later, with --compress-values.", NULL);

@@ -19,9 +19,20 @@ struct store_finding *judge_report(struct judge *j, struct store_finding finding
     return *link;
 }
 
-static bool has_usable_disk(const struct member_view *m)
+bool judge_reports(const struct member_view *m, const char *kind)
 {
-    return m->unfit != UNFIT_DISK && m->unfit != UNFIT_FULL;
+    bool does = false;
+    for (size_t i = 0; m != NULL && m->metrics != NULL && i < m->metrics->n_faults; i++) {
+        does |= str_eq(m->metrics->faults[i].kind, kind);
+    }
+    return does;
+}
+
+/* Whether the member may fail to acknowledge a write. One that refuses only our login does not. */
+static bool is_impaired(const struct member_view *m)
+{
+    return m->is_absent || m->reach == REACH_UNSTARTED || m->reach == REACH_RUNNING ||
+           m->is_leaderless || m->unfit != FIT || m->joining.state == JOINING_COPYING;
 }
 
 /* With one or two voters, a restart costs the quorum even if all are up. Waiting would not change
@@ -33,9 +44,7 @@ const char *judge_obstacle(struct judge *j, enum needs needs)
     }
     const char *const *missing = NULL;
     EACH_MEMBER (m, j->view) {
-        if (!m->is_learner && m != j->member &&
-            (m->is_absent || m->reach == REACH_UNSTARTED || m->is_leaderless ||
-             !has_usable_disk(m))) {
+        if (!m->is_learner && m != j->member && is_impaired(m)) {
             missing = string_list_with(j->arena, missing, m->name);
         }
     }
@@ -80,11 +89,16 @@ void judge_add_setting(struct judge *j, struct store_finding *f, const char *pur
         STRINGS(TEXT("echo %s=%s | sudo tee -a /etc/default/%s", variable, value, unit(j)),
                 judge_restart(j, true), last);
     const char *const *by_up = STRINGS(TEXT("sudo pintle up --%s=%s", flag, value), last);
-    const char *const *by_chart = STRINGS(last);
+    const char *const *only_last = STRINGS(last);
+    const char *end = last != NULL ? ", and then run:" : ".";
     if (judge_is_pod(j)) {
         text = TEXT("%s, upgrade the chart with `--set-string env.%s=%s`%s", purpose, variable,
-                    value, last != NULL ? ", and then run:" : ".");
-        commands = by_chart;
+                    value, end);
+        commands = only_last;
+    } else if (judge_reports(j->member, "settings-differ")) {
+        /* The member may have an override, and that would win over the flag of `pintle up`. */
+        text = TEXT("%s, follow the fix for its settings%s", purpose, end);
+        commands = only_last;
     } else if (judge_is_made_by_up(j)) {
         commands = by_up;
     }
@@ -185,7 +199,8 @@ const char *judge_ctl_each(struct judge *j, const char *words, bool with_learner
     const char *const *addresses = NULL;
     bool are_all = j->view->facts->n_members > 0 && !j->view->is_leaderless;
     EACH_MEMBER (m, j->view) {
-        bool can = m->status != NULL && has_usable_disk(m) && (with_learners || !m->is_learner);
+        bool can = m->status != NULL && m->unfit != UNFIT_DISK && m->unfit != UNFIT_FULL &&
+                   (with_learners || !m->is_learner);
         addresses = can ? string_list_with(j->arena, addresses, m->address) : addresses;
         are_all &= can;
     }

@@ -29,6 +29,9 @@ struct judge {
 
 struct store_finding *judge_report(struct judge *j, struct store_finding finding);
 
+/* Whether `m`, which may be NULL, has itself found a fault of this kind. */
+bool judge_reports(const struct member_view *m, const char *kind);
+
 /* What the commands of a step need of the cluster. */
 enum needs {
     NEEDS_NOTHING,

@@ -17,9 +17,7 @@ static bool is_replaced(const struct judge *j)
 {
     bool is = false;
     EACH_MEMBER (m, j->view) {
-        for (size_t i = 0; m->metrics != NULL && i < m->metrics->n_faults; i++) {
-            is |= str_eq(m->metrics->faults[i].kind, "replaced");
-        }
+        is |= judge_reports(m, "replaced");
     }
     return is;
 }
@@ -52,8 +50,11 @@ static void report_stray(struct judge *j, const char *name, bool admits, const c
             STRINGS(judge_join(j)));
         return;
     }
-    if (!admits) {
-        FAULT("other-cluster", STORE_BAD, title, "", other_fix);
+    if (!admits || judge_is_pod(j)) {
+        FAULT("other-cluster", STORE_BAD, title, "",
+              admits ? "Unless it holds data that you want to keep, give it a new volume "
+                       "(\"Replace a volume\" in docs/chart.md)."
+                     : other_fix);
         return;
     }
     judge_add_step(
@@ -132,13 +133,14 @@ static void report_unstarted(struct judge *j, const struct member_view *m, enum 
           TEXT("%s%s", fix, removal != NULL ? " Or remove the member:" : ""), STRINGS(removal));
 }
 
-/* Reports a member that has not published its client URL yet. A learner that copies is no fault. */
+/* Reports a member that has not published its client URL yet, or gives no status while it gets the
+ * leader's store. A learner that copies is no fault. */
 static void check_joining(struct judge *j, const struct member_view *m, enum store_level level)
 {
     if (m->joining.state != JOINING_COPYING && m->joining.state != JOINING_REACHED) {
         report_unstarted(j, m, level);
     } else if (!m->is_learner) {
-        FAULT("behind", level, TEXT("%s is still joining", m->name),
+        FAULT("behind", level, TEXT("%s is still catching up", m->name),
               "It counts as a voter that is down, until it has caught up.",
               "Wait, and stop no other voter meanwhile.");
     } else if (m->joining.state == JOINING_REACHED) {
@@ -185,7 +187,8 @@ static void check_reach(struct judge *j, const struct member_view *m)
             j, m->name, admits,
             TEXT("If %s is its address, see \"cluster ID mismatch\" in docs/troubleshooting.md.",
                  m->address));
-    } else if (m->reach == REACH_UNSTARTED) {
+    } else if (m->reach == REACH_UNSTARTED || (m->joining.state == JOINING_COPYING &&
+                                               (is_unreached || m->reach == REACH_RUNNING))) {
         check_joining(j, m, level);
     } else if (is_unreached && j->view->is_behind_tunnel) {
         UNCHECKED("address", TEXT("%s cannot be reached from here", m->name),
@@ -499,7 +502,8 @@ static void report_leaderless(struct judge *j)
         }
     }
     const char *last_resort =
-        judge_is_made_by_up(j)
+        judge_is_pod(j) ? "follow \"Recover from the loss of most volumes\" in docs/chart.md"
+        : judge_is_made_by_up(j)
             ? "run `sudo pintle recover` on a survivor, which first prints a plan"
             : "stop a survivor, and run `sudo pintleutl recover /var/lib/pintle` "
               "there (\"Recover a lost quorum\" in docs/by-hand.md)";

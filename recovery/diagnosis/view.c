@@ -378,13 +378,14 @@ struct store_view store_view_of(struct arena *a, const struct store_facts *facts
     v.is_behind_tunnel = v.best_informed != NULL && !v.is_leaderless && is_behind_tunnel(facts);
     find_history(&v);
     judge_bucket(a, &v);
+    const struct metric_facts *leader = v.leader != NULL ? v.leader->metrics : NULL;
     for (struct member_view *m = v.members; m < v.members + n; m++) {
-        m->is_absent &= !v.is_behind_tunnel;
+        m->is_absent &= !v.is_behind_tunnel || (leader != NULL && leader->tells_contacts);
         if (m->status != NULL && v.leader != NULL) {
             m->lag = lag_of(m->status, v.leader->status);
             v.needs_time |= isnan(m->lag);
         }
-        m->joining = joining_of(a, v.leader != NULL ? v.leader->metrics : NULL, m->id);
+        m->joining = joining_of(a, leader, m->id);
         m->role = m == v.leader ? "leader" : m->role;
         v.needs_time |=
             m->reach == REACH_ASKING || awaits_syncs(m) ||

@@ -373,6 +373,15 @@ static void a_pod_gets_the_fixes_of_the_chart(void **state)
     assert_string_equal(f->next->title,
                         "a lacks 2.0 GB of disk space for its backups and its quota");
     assert_non_null(strstr(f->next->fix, "env.ETCD_QUOTA_BACKEND_BYTES"));
+
+    const char *const others[][2] = {{"leader 0", "failure 1"}, {"pintle_other_cluster 1", ""}};
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        view = view_of(*state, STRINGS(others[i][0], others[i][1]));
+        view->members[0].peer_url = "https://a.store-headless.shop.svc.cluster.local:2380";
+        f = store_findings_of(*state, view);
+        assert_non_null(strstr(f->fix, "docs/chart.md"));
+        assert_null(f->commands[0]);
+    }
 }
 
 static void data_is_set_aside_only_on_the_strays_own_word(void **state)
@@ -520,6 +529,12 @@ static const struct {
      "quota-reached",
      "To give b the same",
      RESTART("ETCD_QUOTA_BACKEND_BYTES=1000000") "; " DISARM},
+    {"one that may be an override, which no flag of up changes",
+     {UP "!memberID:11 alarm:NOSPACE",
+      "quota 5000|size 5000|pintle_up_fault{fault=\"settings-differ\",title=\"t\",fix=\"f\"} 1"},
+     "quota-reached",
+     "the fix for its settings",
+     DISARM},
 
     {"a restart with one of three down", {GROWN, DOWN, ""}, "no-compaction", "first mend b", ""},
     {"with one of five",
@@ -537,6 +552,18 @@ static const struct {
      "no-compaction",
      "",
      RESTART("ETCD_AUTO_COMPACTION_RETENTION=8h")},
+    {"with a voter that has not rejoined",
+     {GROWN, "failure 2|age 9000|metrics_age 0", ""},
+     "no-compaction",
+     "first mend b",
+     ""},
+    {"with one that gets the store", {GROWN SENDING, "", ""}, "no-compaction", "first mend b", ""},
+    {"with one whose link loses messages",
+     {GROWN, "pintle_member_unfit{cause=\"link\"} 1", ""},
+     "no-compaction",
+     "first mend b",
+     ""},
+    {"no restart ends a copy", {SENDING, DOWN, ""}, "behind", "Wait", ""},
     {"a learner's restart",
      {FORM(1e5, 1e6), DOWN, "", FORM(1e6, 1e6) "learner 1"},
      "uncompressed",
@@ -667,6 +694,26 @@ static void of_two_members_with_one_name_the_lesser_is_removed(void **state)
     }
 }
 
+static void behind_a_tunnel_the_leader_tells_which_voter_is_missing(void **state)
+{
+    const char *const cases[][2] = {{GROWN, "one host after the other"},
+                                    {GROWN CONTACT(b, 1) CONTACT(c, 1), "one host after the other"},
+                                    {GROWN CONTACT(b, 0) CONTACT(c, 1), "first mend b."}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct store_facts facts =
+            *view_of_members(*state, STRINGS(NEVER_REACHED, NEVER_REACHED, NEVER_REACHED))->facts;
+        struct endpoint_facts endpoints[] = {facts.endpoints[0], facts.endpoints[1],
+                                             facts.endpoints[2],
+                                             endpoint_of(*state, 0, cases[i][0])};
+        endpoints[3].advertised = "";
+        facts.endpoints = endpoints;
+        facts.n_endpoints = ARRAY_LEN(endpoints);
+        const struct store_view view = store_view_of(*state, &facts);
+        assert_true(view.is_behind_tunnel);
+        assert_non_null(strstr(finding_of(*state, &view, "no-compaction")->fix, cases[i][1]));
+    }
+}
+
 static void each_member_has_its_release(void **state)
 {
     const struct store_view *view = view_of_members(
@@ -740,6 +787,7 @@ int main(void)
         cmocka_unit_test(a_store_near_its_quota_gets_the_remedy_of_its_mode),
         cmocka_unit_test(each_fix_fits_its_state),
         cmocka_unit_test(of_two_members_with_one_name_the_lesser_is_removed),
+        cmocka_unit_test(behind_a_tunnel_the_leader_tells_which_voter_is_missing),
         cmocka_unit_test(each_member_has_its_release),
         cmocka_unit_test(a_learner_that_refuses_the_login_has_its_own_fix),
         cmocka_unit_test(a_members_own_url_comes_before_a_shared_one),
