@@ -119,9 +119,12 @@ function role({role}) {
  * @param {Cluster} cluster
  */
 function health(member, cluster) {
-    if (member.copy_sent_bytes !== null && member.copy_size_bytes) {
-        const percent = Math.floor(100 * member.copy_sent_bytes / member.copy_size_bytes);
-        return badge('idle', `Copying: ${percent} %`);
+    const {copy_sent_bytes: sent, copy_size_bytes: size} = member;
+    if (size || member.health === 'copying') {
+        return badge('idle', size ? `Copying: ${percent((sent ?? 0) / size)}` : 'Copying');
+    }
+    if (cluster.state.unchecked.some(({kind, member: name}) => kind === 'joining' && name === member.name)) {
+        return badge('idle', 'Catching up');
     }
     if (member.reach !== 'up') {
         const [level, text] = {

@@ -30,6 +30,7 @@
  * @property {string} role
  * @property {'Pintle' | 'etcd' | ''} product
  * @property {string} release
+ * @property {string} health the kind of its worst fault, or else a word such as "serving" or "copying"
  * @property {'up' | 'asking' | 'down' | 'silent' | 'running' | 'refuses' | 'misplaced' | 'foreign' |
  *     'unstarted'} reach see recovery/diagnosis/view.h
  * @property {string} unfit the name of the cause
