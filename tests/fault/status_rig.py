@@ -1,4 +1,7 @@
-"""Runs `pintlectl status` on members of the rig, and follows its fixes as an operator would."""
+"""Runs `pintlectl status` on members of the rig, and follows its fixes as an operator would.
+
+With PINTLE_BROWSER=1, the fixes are taken from the dashboard's page instead.
+"""
 import contextlib
 import json
 import os
@@ -12,6 +15,7 @@ from rig import BINARY_DIR, Cluster, Refused, encode, wait_for
 
 CTL = f"{BINARY_DIR}/bin/pintlectl"
 SOAK = os.environ.get("PINTLE_SOAK") == "1"
+IN_BROWSER = os.environ.get("PINTLE_BROWSER") == "1"
 NO_SYNC = "--unsafe-no-fsync"  # a busy machine's disk would be a true fault
 UNCHECKED = 7
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("ETCD")}
@@ -106,9 +110,14 @@ class Case(unittest.TestCase):
 
     def wait_fault(self, kind, text=""):
         """The fault of that kind with `text` in its title or detail."""
-        return self.wait(lambda report: [
+        found = self.wait(lambda report: [
             fault for fault in report["faults"]
             if fault["kind"] == kind and text in f"{fault['title']} {fault['detail']}"], kind)[0]
+        if IN_BROWSER:
+            import status_page
+            return status_page.as_shown(found, text, [CTL, *self.flags],
+                                        ENVIRONMENT | self.variables)
+        return found
 
     def wait_healthy(self):
         self.wait(lambda report: not report["faults"] and not report["unchecked"], "no fault")

@@ -4,6 +4,7 @@ PINTLE_SOAK=1 adds the slow cases. They need root for their small file systems.
 """
 import base64
 import functools
+import itertools
 import os
 import pathlib
 import re
@@ -313,6 +314,39 @@ class OnHosts(Case):
         b.stop()
         b.launch("recover", "--gone=a", "--apply").wait_ready()
         b.run("up", "--erased=a")
+
+    @causes("quota-reached")
+    def test_a_smaller_quota_in_an_override_and_then_live_keys(self):
+        def fill_up():
+            wait_for(lambda: "space exceeded" in a.ctl(
+                "put", f"key{next(names)}", input=os.urandom(200_000).decode("latin-1"),
+                encoding="latin-1", status=None), "the alarm")
+
+        names = itertools.count()
+        self.hosts = self.enterContext(Hosts())
+        a, b = self.hosts.cluster("ab", "--quota-backend-bytes=6000000")
+        self.log_in(a)
+        override = b.state_dir / "overrides.env"
+        override.write_text("ETCD_QUOTA_BACKEND_BYTES=2000000\n")
+        b.stop()
+        b.up()
+        self.assertIn(f"If {override} overrides", self.wait_fault("settings-differ")["fix"])
+        fill_up()
+        fault = self.wait_fault("quota-reached", "b has reached")
+        self.assertIn("the fix for its settings", fault["fix"])
+        override.unlink()
+        b.stop()
+        b.up()
+        self.run_printed(*fault["commands"])
+        self.wait_healthy()
+
+        fill_up()
+        self.wait(lambda report: "Live keys fill it" in str(report["faults"]), "the count")
+        raising, disarming = self.wait_fault("quota-reached")["commands"]
+        for host in a, b:
+            host.stop()
+            host.up(raising.removeprefix("sudo pintle up "))
+            self.run_printed(disarming)
 
     @causes("former-member")
     def test_a_member_that_returns_after_a_restore_with_new_cas(self):

@@ -4,13 +4,17 @@ With PINTLE_KILLS=N, N leaders are killed, and each must show within 3 s. PINTLE
 folder for screenshots.
 """
 import base64
+import contextlib
 import http.client
 import json
 import os
 import pathlib
 import re
 import signal
+import socket
+import socketserver
 import subprocess
+import threading
 import time
 import types
 import unittest
@@ -62,6 +66,30 @@ class Dashboard:
     def close(self):
         self.process.send_signal(signal.SIGCONT)
         self.process.stop(good=(-signal.SIGTERM,))
+
+
+class ThinLink(socketserver.ThreadingTCPServer):
+    """Passes 100 kB a second of each connection on to a port, until `widened` is set."""
+    daemon_threads = True
+
+    def __init__(self, port):
+        super().__init__(("127.0.0.1", 0), None)
+        self.port, self.widened = port, threading.Event()
+        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def pass_on(self, source, sink):
+        with contextlib.suppress(OSError):
+            while piece := source.recv(10_000):
+                sink.sendall(piece)
+                self.widened.wait(len(piece) / 100_000)
+            sink.shutdown(socket.SHUT_WR)
+
+    def finish_request(self, near, _):
+        with contextlib.suppress(OSError), socket.create_connection(
+                ("127.0.0.1", self.port)) as far:
+            threading.Thread(target=self.pass_on, args=(near, far), daemon=True).start()
+            self.pass_on(far, near)
 
 
 class Case(unittest.TestCase):
@@ -275,6 +303,19 @@ class Page(Case):
                 subprocess.run(command.replace("pintlectl", CTL, 1), shell=True, check=True,
                                cwd=self.cluster.root, timeout=120, stdout=subprocess.DEVNULL)
 
+    def follow_the_fix_for_a_lost_backup(self, member):
+        folder = member.data_dir / "backups"
+        folder.rename(member.data_dir / "moved")
+        folder.touch()
+        commands = self.fault(f"{member.name} has no usable backup", "see a new mount")
+        folder.unlink()
+        self.follow(commands, member)
+
+    def add_learner(self, member, peer_url):
+        """A cluster that has just started refuses new members for some seconds."""
+        wait_for(lambda: member.call("cluster/member/add", peerURLs=[peer_url], isLearner=True),
+                 "the learner", despite=Refused)
+
     def fill(self, member, key_of):
         """Puts values that do not compress, until the alarm is raised."""
         with self.assertRaisesRegex(Refused, "database space exceeded"):
@@ -383,8 +424,8 @@ class Page(Case):
         for words in ("user add root:pw", "user grant-role root root", "user add kim:pw",
                       "auth enable"):
             ctl(member, *words.split())
-        self.open(member)
-        self.wait_text("#summary", "2 of 2")
+        self.open(types.SimpleNamespace(url=f"{member.url},{other.url}"))
+        self.wait_text("#summary", "Endpoints answering2 of 2")
         self.wait_text("#faults", "user name is empty")
         self.picture("no-user")
         self.open(member, "--user", "kim:wrong")
@@ -415,16 +456,10 @@ class Page(Case):
         self.follow(self.fault("grows without compaction"), member)
         self.wait_text("#verdict", "Healthy")
 
-        folder = member.data_dir / "backups"
-        folder.rename(member.data_dir / "moved")
-        folder.touch()
-        commands = self.fault("m0 has no usable backup")
-        folder.unlink()
-        self.follow(commands, member)
+        self.follow_the_fix_for_a_lost_backup(member)
         self.wait_text("#verdict", "Healthy")
 
-        ctl(member, "member", "add", "new", "--learner",
-            f"--peer-urls=http://127.0.0.1:{free_port()}")
+        self.add_learner(member, f"http://127.0.0.1:{free_port()}")
         commands = self.fault("has never started")
         self.wait_text("#summary", "1 of 1a quorum is 1")
         self.follow(commands)
@@ -469,6 +504,62 @@ class Page(Case):
         self.wait(follow_what_is_left, "no fault")
         put(dead, "a")
 
+    def test_fixes_that_restart_members_work_with_one_of_five_down(self):
+        small, *others, dead = self.cluster.found(5)
+        for member in self.cluster.members:
+            member.flags = [f"--quota-backend-bytes={2_000_000 if member is small else 6_000_000}"]
+        small.flags.append("--snapshot-schedule=1s")
+        self.cluster.start()
+        self.open(dead)
+        self.add_learner(small, f"http://127.0.0.1:{free_port()}")
+        self.wait_text("#summary", "5 of 5a quorum is 3")
+        dead.kill()
+        self.wait_cell(dead, "Health", "Unreachable")
+        self.leader()
+        self.follow(self.fault("has never started", "Or remove the member"))
+        self.wait_text("#verdict", "1 fault")
+
+        self.fill(small, lambda i: f"/big/live/{i}")
+        commands = self.fault("m0 has reached its quota", "To give m0 the same")
+        self.picture("down-smaller-quota")
+        self.follow(commands, small)
+        for _ in range(60):
+            wait_for(lambda: put(small, "a"), despite=Refused)
+        commands = self.fault("grows without compaction", "one host after the other")
+        for member in small, *others:
+            self.follow(commands, member)
+        self.wait_text("#verdict", "1 fault")
+
+        self.wait_text("#backups", "Saved")
+        self.follow_the_fix_for_a_lost_backup(small)
+        self.wait_text("#verdict", "1 fault")
+        self.follow(self.fault(f"{dead.name} is unreachable"), dead)
+        self.wait_text("#verdict", "Healthy")
+
+    def test_a_copy_shows_as_progress(self):
+        member, = self.start(1, "--snapshot-catchup-entries=1")
+        for _ in range(200):  # the log's beginning then leaves the memory, so the store is sent
+            put(member, "a")
+        for i in range(24):
+            member.call("kv/put", key=b64(f"/big/{i}"),
+                        value=base64.b64encode(os.urandom(1 << 20)).decode())
+        new = Member(self.cluster.root / "new", "new")
+        link = self.enterContext(ThinLink(new.peer_port))
+        self.addCleanup(link.shutdown)
+        new.flags = [f"--listen-peer-urls={new.peer_url}", "--initial-cluster-state=existing"]
+        new.peer_url = link.url
+        self.cluster.members.append(new)
+        self.cluster.introduce()
+        self.open(member)
+        self.add_learner(member, link.url)
+        self.fault("has never started")
+        new.launch()
+        self.wait(lambda: re.search(r"Copying: [\d.]+%", self.browser.text("#members"))
+                  and not self.browser.texts(".fault"), "the progress, and no fault")
+        self.picture("copying")
+        link.widened.set()
+        self.wait_text("#verdict", "Healthy")
+
     def press(self, key, code):
         for kind in "rawKeyDown", "keyUp":
             self.browser.call("Input.dispatchKeyEvent", type=kind, key=key,
@@ -487,8 +578,7 @@ class Page(Case):
         self.wait(lambda: self.press("Tab", 9) or
                   self.browser.evaluate("String(getSelection())") == command, "the selection")
         revision = put(member, "other")["header"]["revision"]
-        ctl(member, "member", "add", "new", "--learner",
-            f"--peer-urls=http://127.0.0.1:{free_port()}")
+        self.add_learner(member, f"http://127.0.0.1:{free_port()}")
         self.wait_text("#summary", f"revision {revision}")
         self.wait_text(".fault:first-child", "has never started")
         self.assertEqual(self.browser.evaluate("String(getSelection())"), command)
