@@ -21,8 +21,11 @@ static int bind_socket(const char *host, const char *port, int *out)
         0) {
         return EINVAL;
     }
-    const int on = 1;
+    const int on = 1, off = 0;
     int fd = *out = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && found->ai_family == AF_INET6) {
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
+    }
     bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
                  bind(fd, found->ai_addr, found->ai_addrlen) == 0;
     int error = bound ? 0 : errno;
@@ -40,15 +43,22 @@ int own_address_bind_error(const char *host, const char *port)
     return error;
 }
 
-int own_address_listen(const char *url)
+static int listen_at(const char *host, const char *port)
 {
-    const char *port = NULL;
-    char *host = url_host_copy(url, &port);
     int fd = -1;
     if ((bind_socket(host, port, &fd) != 0 || listen(fd, SOMAXCONN) != 0) && fd >= 0) {
         (void)close(fd);
         fd = -1;
     }
+    return fd;
+}
+
+int own_address_listen(const char *url)
+{
+    const char *port = NULL;
+    char *host = url_host_copy(url, &port);
+    int fd = strcmp(host, "0.0.0.0") == 0 ? listen_at("::", port) : -1;
+    fd = fd >= 0 ? fd : listen_at(host, port);
     free(host);
     return fd;
 }

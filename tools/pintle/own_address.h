@@ -13,7 +13,8 @@
 /* Try to bind a socket to `host`, which is an IP address or "localhost", and close it again without
  * listening. Returns errno, or 0 on success. */
 int own_address_bind_error(const char *host, const char *port);
-/* Returns a socket that listens at `url` and is closed by exec, or -1. */
+/* Returns a socket that listens at `url` and is closed by exec, or -1. As in the server, a wildcard
+ * address stands for both IPv4 and IPv6. */
 int own_address_listen(const char *url);
 /* A command that executes the server names such a socket in this variable. The server closes it just
  * before it listens itself. */
