@@ -228,6 +228,19 @@ class Networks(Case):
         c.up()
         self.refuses(copy, "still runs at https://c.store.test:2379.* a copy", "up")
 
+    def test_hosts_start_at_once_before_their_names_have_ipv6_addresses(self):
+        hosts = self.three("lan=fd00:1::{}/64")
+        names, invitation = [f"{name}.store.test" for name in "abc"], self.hosts.root / "invitation"
+        run([PINTLE, "invite", "--new", ",".join(names), "--out", invitation])
+        for host in hosts:
+            host.launch("up", "--join", invitation, "--found", f"--timeout={PATIENCE_S}s", *CALM)
+        for host in hosts:
+            host.process.wait_said("none of these")
+        self.name_hosts(*(f"fd00:1::{n} {name}" for n, name in enumerate(names, 1)))
+        for host in hosts:
+            host.wait_ready()
+        self.assert_cluster(hosts, names)
+
     def test_the_certificate_has_the_hosts_names_and_former_addresses_while_they_last(self):
         self.name_hosts("10.1.0.3 c.store.test c", "10.1.0.3 old.test new.test")
         a, _, c = self.form(self.three("lan=10.1.0.{}/24"), "10.1.0.{}")

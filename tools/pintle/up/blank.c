@@ -117,6 +117,7 @@ static void *ask(void *arg)
     CURL *curl = curl_easy_init();
     ASSERT(curl != NULL);
     (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    /* A member that has not rejoined its cluster holds the handshake of a client that offers h2. */
     (void)curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     q->code = metrics_page_get(curl, q->tls, q->url, ASK_MS, &q->reply);
     curl_easy_cleanup(curl);
@@ -126,7 +127,8 @@ static void *ask(void *arg)
 void blank_ask(struct host *h, const char *const *urls, enum host_state *states,
                const char **reasons)
 {
-    struct arena *a = xarena_create(0); /* a command may ask for hours */
+    struct arena *a = xarena_create(0);                        /* a command may ask for hours */
+    ASSERT(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK); /* before the threads */
     size_t n = string_list_count(urls);
     struct question *all = xarena_calloc(a, n, sizeof(*all));
     for (size_t i = 0; i < n; i++) {

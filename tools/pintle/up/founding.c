@@ -93,6 +93,11 @@ static void take_listed_address(struct host *h, const char *const *urls)
     }
 }
 
+static bool knows_address(struct host *h)
+{
+    return h->saved != NULL || flag(&h->flags, OPT_ADDRESS)->changed;
+}
+
 /* Fills f->own, and f->self for a host that answers. Returns why the host can only join, or "". */
 static const char *examine(struct host *h, const struct host_record *invitation,
                            struct founding_facts *f)
@@ -106,20 +111,20 @@ static const char *examine(struct host *h, const struct host_record *invitation,
         f->own = HOST_MEMBER;
         return "";
     }
-    if (h->saved == NULL && !flag(&h->flags, OPT_ADDRESS)->changed) {
+    if (!knows_address(h)) {
         take_listed_address(h, invitation->hosts);
     }
-    if (h->saved != NULL || flag(&h->flags, OPT_ADDRESS)->changed) {
+    if (knows_address(h)) {
         host_choose_settings(h, NULL, NULL);
     }
+    f->self = 0;
     while (f->self < f->n_hosts &&
            !str_eq(invitation->hosts[f->self], host_url(h, OPT_ADVERTISE_CLIENT_URLS))) {
         f->self++;
     }
     if (f->self == f->n_hosts) {
         return "\nThis host is none of these, so it can only join. If it is one, give its "
-               "--address "
-               "and --client-port.";
+               "--address and --client-port.";
     }
     facts.has_backups = host_has_backups(h);
     if (!has_begun && (h->record.phase != PHASE_NONE || up_decide(&facts) != UP_FOUND)) {
@@ -137,7 +142,7 @@ static const char *describe(struct arena *a, const struct founding_facts *f,
 {
     bool founds = f->own == HOST_FOUNDER || f->own == HOST_BEGUN;
     const char *text = founds ? "these hosts have not answered that they are blank:"
-                              : "no host has a cluster, and one of them needs --found:";
+                              : "no member answers, and a new cluster needs --found on one host:";
     for (size_t i = 0; i < f->n_hosts; i++) {
         if ((i != f->self || f->own == HOST_UNKNOWN) && (!founds || f->hosts[i] != HOST_BLANK)) {
             text = str_printf(a, "%s\n  %s: %s", text, urls[i], reasons[i]);
@@ -151,10 +156,12 @@ static enum founding_verdict await_verdict(struct host *h, const struct host_rec
     enum host_state states[RECORD_MEMBERS_MAX];
     const char *reasons[RECORD_MEMBERS_MAX];
     struct founding_facts f = {.hosts = states, .n_hosts = string_list_count(invitation->hosts)};
-    const char *obstacle = examine(h, invitation, &f), *said = "";
+    const char *obstacle = NULL, *said = "";
     uint64_t end_ms = clock_now_ms(clock_real()) +
                       (uint64_t)MAX(flag_number(&h->flags, OPT_TIMEOUT), 0) / 1000000u;
     for (pid_t child = 0;; (void)poll(NULL, 0, PAUSE_MS)) {
+        /* A host that has just booted may get its listed address, or its name, only later. */
+        obstacle = obstacle == NULL || !knows_address(h) ? examine(h, invitation, &f) : obstacle;
         blank_ask(h, invitation->hosts, states, reasons);
         enum founding_verdict verdict = founding_decide(&f);
         bool is_late = clock_now_ms(clock_real()) >= end_ms;
