@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """What scripts use: dry runs, results as JSON, piped snapshots, and hosts that start at once."""
+import fcntl
 import json
 import os
 import shlex
@@ -11,6 +12,7 @@ from case import BRIEFLY, QUICK, Case, set_phase
 
 from fixtures import PATIENCE_S, PINTLE, wait_for  # isort: skip (case finds these)
 from fixtures.up import run
+from install.systemd_host import SystemdHost
 
 FOUNDS = "so this one founds the cluster"
 PATIENTLY = f"--timeout={PATIENCE_S}s"
@@ -127,6 +129,46 @@ class Scripts(Case):
             self.assertEqual(self.keys(b), ["kept"])
 
 
+class Service(unittest.TestCase):
+    maxDiff = None
+    MARKS = """find /etc /var/lib /var/backups /var/tmp /run/systemd/system -xdev -mindepth 1 \\
+        ! -path '/var/lib/pintle/*' ! -path '/var/lib/pintle-state*' ! -path '/var/*/systemd*' \\
+        ! -path '/var/backups/pintle*' -printf '%p %i %m %U\\n' -type f -printf '%C@\\n'
+        stat --format=%y /var/lib; systemctl show --property=MainPID pintle
+        journalctl --sync; journalctl --output=cat _PID=1 | grep -c ^Reloading || true"""
+
+    def changes(self, command):
+        return json.loads(self.host.sh(f"pintle {command} -w json"))["changed"]
+
+    def dry(self, commands, also):
+        """Returns whether each command would change anything. `also` prints further marks."""
+        before = self.host.sh(f"{self.MARKS}; {also}")
+        results = [self.changes(f"{command} --dry-run") for command in commands]
+        self.assertEqual(self.host.sh(f"{self.MARKS}; {also}"), before)
+        return results
+
+    def test_a_dry_run_under_systemd_changes_nothing(self):
+        host = self.host = self.enterContext(SystemdHost(["pintle", "pintlectl"])).boot()
+        ctl = f"pintlectl --dial-timeout={PATIENCE_S}s --command-timeout={PATIENCE_S}s"
+        # A disk for the data is mounted, and a member of another cluster runs in the foreground.
+        host.sh("""mkdir -p /var/backups /var/lib/pintle/lost+found; mkdir -p -m 1777 /var/tmp
+            pintle up --foreground --data-dir=/tmp/b --name=b --client-port=3379 --peer-port=3380 \\
+                </dev/null >/tmp/b.log 2>&1 &""")
+        host.wait("pintle invite --data-dir=/tmp/b --out=/tmp/invitation")
+        self.assertEqual(self.dry(["up", "up --join=/tmp/invitation"],
+                                  "ls -ld /var/lib/pintle* /var/lib/pintle/*; ls /var/backups; "
+                                  f"PINTLE_STATE_DIR=/tmp/b-state {ctl} member list"), [True, True])
+
+        self.assertEqual([self.changes("up"), self.changes("up")], [True, False])
+        host.sh(f"{ctl} snapshot save /tmp/backup.db; pintle invite --out=/tmp/own")
+        rows = {"up": False, "up --join=/tmp/own": False, "up --snapshot-dir=/var/lib/new": True,
+                "up --quota-backend-bytes=3000000000": True, "up --peer-port=4380": True,
+                "up --new-cas": True, "recover --apply": True, "restore /tmp/backup.db": False,
+                "restore /tmp/backup.db --apply": True}
+        results = self.dry(rows, f"{ctl} member list; {ctl} role list")
+        self.assertEqual(dict(zip(rows, results)), rows)
+
+
 class Founding(Case):
     def invite(self, names):
         hosts = [self.hosts.add(name) for name in names]
@@ -150,8 +192,15 @@ class Founding(Case):
         hosts[0].wait_voters([host.name for host in hosts])
         self.assertEqual(sum(FOUNDS in host.said() for host in hosts), 1)
 
-    def rebuild(self, host):
+    def kill(self, host):
+        """The process that answers for a waiting command ends just after it, and frees the lock."""
         host.kill()
+        lock = os.open(host.state_dir, os.O_RDONLY)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        os.close(lock)
+
+    def rebuild(self, host):
+        self.kill(host)
         shutil.rmtree(host.home)
         host.home.mkdir()
 
@@ -183,12 +232,12 @@ class Founding(Case):
         # Neither a host of another invitation counts, nor one with backups, nor a dry run.
         c.launch("up", "--join", self.new_invitation(hosts), PATIENTLY).process.wait_said("Waiting")
         self.does_not_found(a, f"{c.url}: ")
-        c.kill()
+        self.kill(c)
         c.backups.mkdir()
         (backup := c.backups / "c-1.db.zst").write_text("backup")
         self.launch(c).process.wait_said("can only join")
         self.does_not_found(a, f"{c.url}: ")
-        c.kill()
+        self.kill(c)
         self.assertIn("would now wait", c.run("up", "--join", self.invitation, "--dry-run"))
         backup.unlink()
         self.launch(c).process.wait_said("Waiting")
@@ -224,7 +273,7 @@ class Founding(Case):
         self.launch(c).process.wait_said("So it only starts")
         self.does_not_found(a, f"{c.url}: ")
         for host in b, c:
-            host.kill()
+            self.kill(host)
         c.launch("recover", "--gone=a,b", "--apply").wait_ready()
         self.launch(a, "--found")
         self.launch(b).wait_ready()

@@ -21,6 +21,15 @@
     "[Service]\nType=oneshot\nRemainAfterExit=no\nRestart=no\nRestartForceExitStatus=\n"           \
     "TimeoutStartSec=120\nRuntimeDirectoryPreserve=yes\nPIDFile=\nStandardError=journal\n"         \
     "ExecCondition=\nExecStartPre=\nExecStart=\nExecStartPost=\nExecStop=\nExecStopPost=\n"
+/* systemd would create the service's directories, or give existing ones to its user. */
+#define DRY_SETTINGS "StateDirectory=\nReadWritePaths=-/var/lib\n"
+
+/* A reload also applies the edits of all other units, so a dry run avoids it if it can. */
+static bool needs_reload(struct host *h)
+{
+    const char *const *question = STRINGS("systemctl", "show", "-p", "NeedDaemonReload", HOST_UNIT);
+    return !h->is_dry_run || strstr(host_systemctl(h, question), "=yes") != NULL;
+}
 
 /* systemd ignores sections whose names begin with "X-". [Unit] becomes one, so that a trial starts
  * and stops no other unit. So does the text of a drop-in before its first section. */
@@ -28,7 +37,9 @@ static const char *copy_unit(struct host *h, const char *settings_file, const ch
 {
     struct arena *a = h->arena;
     if (h->unit == NULL) { /* a start reloads the unit too, so this is the one that will run */
-        host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
+        if (needs_reload(h)) {
+            host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
+        }
         h->unit = host_systemctl(h, STRINGS("systemctl", "cat", HOST_UNIT));
     }
     struct bytes copy = {0};
@@ -57,9 +68,9 @@ const char *host_ask_service(struct host *h, const char *question, const char *a
     const char *settings = str_printf(a, "%s.env", unit), *output = str_printf(a, "%s.out", unit);
     const char *program = "pintle";
     const char *text = copy_unit(h, settings, &program);
-    text = str_printf(a, "%s\n" TRIAL_SETTINGS "StandardOutput=file:%s\nExecStart=%s %s %s %s\n",
-                      text, output, program, TRIAL_COMMAND, question,
-                      str_base64(a, slice_str(argument), BASE64_URL_UNPADDED));
+    text = str_printf(a, "%s\n" TRIAL_SETTINGS "%sStandardOutput=file:%s\nExecStart=%s %s %s %s\n",
+                      text, h->is_dry_run ? DRY_SETTINGS : "", output, program, TRIAL_COMMAND,
+                      question, str_base64(a, slice_str(argument), BASE64_URL_UNPADDED));
     const char *const *made = STRINGS(unit, settings, output);
     STRINGS_EACH (path, STRINGS(SYSTEM_DATA_DIR, SYSTEM_STATE_DIR)) { /* by StateDirectory= */
         made = files_exist(*path) ? made : string_list_with(a, made, *path);
