@@ -83,6 +83,8 @@ static void an_invitation_whose_lines_were_joined_is_read_exactly(void **state)
     awkward.settings =
         STRINGS("snapshot-schedule=0 3 * * *", "snapshot-url=", "quota-backend-bytes=1");
     awkward.revoked = STRINGS("revoked", "backend+0123abcd");
+    awkward.hosts = STRINGS("https://localhost:1", "https://[::1]:2");
+    awkward.shared = STRINGS("2/snapshot-schedule=0+3+%2A&tls-san=host");
     STRINGS_EACH (text, STRINGS(sample(a, "0.7.invitation"), host_record_text(a, &awkward))) {
         const struct host_record whole = parse(a, *text);
         STRINGS_EACH (joint, STRINGS("", " ", "  ", "\t", "\\n", "\\r\\n")) {
