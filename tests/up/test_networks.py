@@ -295,10 +295,24 @@ class Networks(Case):
         c.sh("echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")  # as beside keepalived
         self.assertIn("this host has moved", c.pintlectl(*PATIENT, "get", "a").stderr)
         self.refuses(c, "no longer has the address 10.1.0.3", "up", "--join", a.invite())
+        self.refuses(c, "cannot listen at 10.1.0.31", "up", "--address=10.1.0.31")
         c.up(*advised(self.refuses(c, "no longer has the address 10.1.0.3", "up")))
         self.assert_cluster(hosts, ["10.1.0.1", "10.1.0.2", "10.1.0.13"])
         self.assertEqual(self.ids(a), before)
         self.assertNotIn("10.1.0.3", c.certified())
+
+    def test_a_first_invitation_finds_the_host_and_does_not_start_it_after_a_move(self):
+        a = self.machine("a", "lan=10.1.0.1/24")
+        a.sh("echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")  # it can then bind any address
+        both, alone = self.hosts.root / "both", self.hosts.root / "alone"
+        run([PINTLE, "invite", "--new=10.1.0.1,10.1.0.2", "--out", both])
+        run([PINTLE, "invite", "--new=10.1.0.1", "--out", alone])
+        self.refuses(a, "are blank:\n  https://10.1.0.2", "up", "--join", both, "--found", BRIEFLY)
+        a.up("--join", alone, "--found").stop()
+        a.move("10.1.0.11/24")
+        for flags in [], ["--address=10.1.0.11"]:
+            self.refuses(a, "(?s)no longer has the address 10.1.0.1.*pintle recover --address",
+                         "up", "--join", alone, *flags)
 
     def test_a_moved_subnet_recovers_and_the_others_join_at_their_new_addresses(self):
         a, b, c = hosts = self.form(self.three("lan=10.1.0.{}/24"), "10.1.0.{}")

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/local_address.h"
 #include "base/url.h"
 #include "base/url_socket.h"
 
@@ -33,7 +34,7 @@ static int bind_socket(const char *host, const char *port, int *out)
     return error;
 }
 
-int own_address_bind_error(const char *host, const char *port)
+int own_address_kernel_error(const char *host, const char *port)
 {
     int fd = -1;
     int error = bind_socket(host, port, &fd);
@@ -41,6 +42,11 @@ int own_address_bind_error(const char *host, const char *port)
         (void)close(fd);
     }
     return error;
+}
+
+int own_address_bind_error(const char *host, const char *port)
+{
+    return local_address_is_missing(host) ? EADDRNOTAVAIL : own_address_kernel_error(host, port);
 }
 
 static int listen_at(const char *host, const char *port)

@@ -12,6 +12,9 @@
 
 /* Try to bind a socket to `host`, which is an IP address or "localhost", and close it again without
  * listening. Returns errno, or 0 on success. */
+int own_address_kernel_error(const char *host, const char *port);
+/* The same, but it also fails for an address that this host lacks. The kernel binds such an address
+ * on a host with ip_nonlocal_bind, which keepalived's users often set. */
 int own_address_bind_error(const char *host, const char *port);
 /* Returns a socket that listens at `url` and is closed by exec, or -1. As in the server, a wildcard
  * address stands for both IPv4 and IPv6. */

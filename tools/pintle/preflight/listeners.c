@@ -71,7 +71,7 @@ static bool collide(const struct listen_url *x, const struct listen_url *y)
 static int bind_error(const struct listen_url *u)
 {
     if (u->path == NULL) {
-        return own_address_bind_error(u->host, u->port);
+        return own_address_kernel_error(u->host, u->port);
     }
     char *parent = path_parent(u->path);
     int error = eaccess(parent, W_OK | X_OK) == 0 ? 0 : errno;

@@ -12,7 +12,6 @@
 #include "base/clock.h"
 #include "base/ip.h"
 #include "base/linked.h"
-#include "base/local_address.h"
 #include "base/string_list.h"
 #include "base/url.h"
 #include "tools/pintle/own_address.h"
@@ -66,8 +65,7 @@ static const char *choose_address(struct host *h, const struct target *target)
         const char *address = str_of_slice(h->arena, url.host.name);
         struct ip ip;
         if (slice_eq(url.host.port, slice_str(port)) && ip_parse(url.host.name, &ip) &&
-            !ip_is_loopback(&ip) && !local_address_is_missing(address) &&
-            own_address_bind_error(address, port) == 0) {
+            !ip_is_loopback(&ip) && own_address_bind_error(address, port) == 0) {
             return address;
         }
     }
