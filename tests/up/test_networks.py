@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import unittest
 
-from case import Case
+from case import BRIEFLY, Case
 
 from fixtures import PATIENCE_S, PINTLE, tied, wait_for  # isort: skip (case finds these)
 from fixtures.up import Host, run
@@ -149,15 +149,15 @@ class Networks(Case):
 
     def test_several_links_are_named_and_a_join_takes_the_one_to_the_cluster(self):
         a, b, c = hosts = [
-            self.machine(name, f"wan{name}=203.0.113.{n}/24", f"lan=10.1.0.{n}/24",
-                         via="203.0.113.254") for n, name in enumerate("abc", 1)]
-        other = re.search(r"cannot reach 203.0.113.1, give --address.* also has (\S+) on eth1\n",
+            self.machine(name, f"wan{name}=198.51.100.{n}/24", f"lan=10.1.0.{n}/24",
+                         via="198.51.100.254") for n, name in enumerate("abc", 1)]
+        other = re.search(r"cannot reach 198.51.100.1, give --address.* also has (\S+) on eth1\n",
                           a.up(*CALM).said())[1]
         a.stop()
         self.refuses(a, "pintle recover --address", "up", "--address", other)
         a.launch("recover", "--address", other, "--apply").wait_ready()
         self.join(a, [b, c])
-        self.assertIn("also has 203.0.113.2 on eth0\n", b.said())
+        self.assertIn("also has 198.51.100.2 on eth0\n", b.said())
         self.assert_cluster(hosts, ["10.1.0.1", "10.1.0.2", "10.1.0.3"])
         b.stop()
         self.assertNotIn("also has", b.up().said())

@@ -57,6 +57,11 @@ static bool leads_here(const char *host, struct resolved *found)
     return false;
 }
 
+bool host_has_address(const char *address)
+{
+    return leads_here(address, &(struct resolved){0});
+}
+
 /* --- choosing --- */
 
 /* The route to the first of the host's addresses that has one. */
@@ -222,8 +227,7 @@ static const char *copy_advice(struct host *h)
 void host_refuse_copy(struct host *h, uint64_t cluster_id, const struct known_member *self)
 {
     const char *url = self->client_url;
-    if (url[0] == '\0' ||
-        (h->swap.lock == NULL && leads_here(host_of(h, url), &(struct resolved){0}))) {
+    if (url[0] == '\0' || (h->swap.lock == NULL && host_has_address(host_of(h, url)))) {
         return;
     }
     const char *detour = h->tls.detour;
@@ -282,13 +286,27 @@ static void check_name(struct host *h)
     }
 }
 
-void host_check_address(struct host *h)
+static void check_not_copy(struct host *h)
 {
     const struct known_member *self = host_record_find(h->record.members, h->record.member_id);
     if (self != NULL && host_has_keys(h)) {
         host_refuse_copy(h, h->record.cluster_id, self);
     }
+}
+
+void host_check_address(struct host *h)
+{
+    check_not_copy(h);
     check_listener(h, OPT_LISTEN_PEER_URLS);
     check_listener(h, OPT_LISTEN_CLIENT_URLS);
     check_name(h);
+}
+
+void host_check_former_address(struct host *h)
+{
+    check_not_copy(h);
+    if (host_moved_advice(h)[0] != '\0') {
+        host_fail(h, "this member needs a new address, and only a quorum can list that.%s",
+                  host_moved_advice(h));
+    }
 }

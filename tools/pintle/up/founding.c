@@ -3,7 +3,6 @@
  * README.md argues why they found at most one cluster. founding_decide has the rule.
  */
 #include <inttypes.h>
-#include <netdb.h>
 #include <poll.h>
 #include <sys/param.h>
 
@@ -11,7 +10,6 @@
 #include "base/ip.h"
 #include "base/string_list.h"
 #include "base/url.h"
-#include "tools/pintle/own_address.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/up/blank.h"
 
@@ -54,23 +52,6 @@ struct host_record founding_invite(struct host *h)
 
 /* --- this host --- */
 
-static bool leads_here(const char *name)
-{
-    struct addrinfo *all = NULL;
-    if (getaddrinfo(name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &all) != 0) {
-        return false;
-    }
-    bool leads = false;
-    for (const struct addrinfo *i = all; i != NULL; i = i->ai_next) {
-        char text[NI_MAXHOST];
-        leads |= getnameinfo(i->ai_addr, i->ai_addrlen, text, sizeof(text), NULL, 0,
-                             NI_NUMERICHOST) == 0 &&
-                 own_address_bind_error(text, "0") == 0;
-    }
-    freeaddrinfo(all);
-    return leads;
-}
-
 /* Makes the invitation's address for this host the default of --address. */
 static void take_listed_address(struct host *h, const char *const *urls)
 {
@@ -79,7 +60,7 @@ static void take_listed_address(struct host *h, const char *const *urls)
     STRINGS_EACH (url, urls) {
         const struct url_host parts = url_split(slice_str(*url)).host;
         const char *name = str_of_slice(h->arena, parts.name);
-        if (slice_eq(parts.port, slice_str(port)) && leads_here(name)) {
+        if (slice_eq(parts.port, slice_str(port)) && host_has_address(name)) {
             own = string_list_with(h->arena, own, name);
         }
     }
@@ -204,6 +185,7 @@ bool founding_run(struct host *h, const struct host_record *invitation)
     }
     enum founding_verdict verdict = await_verdict(h, invitation);
     if (verdict == FOUNDING_START) {
+        host_check_former_address(h);
         printf(
             "This host is a member of that cluster already, and no other one answers. So it only "
             "starts, with its data and its former choices.\n");

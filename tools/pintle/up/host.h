@@ -246,11 +246,15 @@ void host_check_joining_quota(struct host *h, const struct target *cluster);
  * candidate (base/local_address.h), that is "" on a host with such a route, and else loopback. */
 const char *host_find_address(struct host *h, const char *url);
 const char *host_find_name(struct host *h);
+/* Whether a DNS name or an IP address stands for an address of this host. */
+bool host_has_address(const char *address);
 /* The address to advertise, and that to listen at. A host keeps its saved ones unless a flag says
  * otherwise. `found` is NULL except in a join, where it replaces a saved address that is gone. */
 void host_choose_addresses(struct host *h, const char *found, const char *out[2]);
 /* Fail if the host has moved or is a copy of a running member, or if a new name does not lead here. */
 void host_check_address(struct host *h);
+/* The same for a join that finds no quorum, and so starts the member without taking any flag. */
+void host_check_former_address(struct host *h);
 /* Fail if the member `self` answers from another host, or from another directory of this one. A copy
  * of a member's disk looks like that member after a move. */
 void host_refuse_copy(struct host *h, uint64_t cluster_id, const struct known_member *self);

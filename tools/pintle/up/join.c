@@ -407,7 +407,7 @@ void up_join_run(struct host *h)
     }
     j.data = host_read_data(h);
     if (is_needed_for_quorum(h, &j)) {
-        host_check_address(h);
+        host_check_former_address(h);
         printf("This host is a member of that cluster already, which has no quorum. So it only "
                "starts, with its data and its former choices.\n");
         host_start(h, "");
