@@ -26,7 +26,8 @@ static const char *const inner_links[] = {
     "cilium_*", "*.calico",
     "tunl0",    "weave",
     "kube-*",   "nodelocaldns",
-    "pintle-*", NULL,
+    "pintle-*", "veth[0-9a-f][0-9a-f]??????",
+    NULL,
 };
 
 union socket_address {

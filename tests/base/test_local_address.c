@@ -46,7 +46,8 @@ static const struct row {
      "10.1.0.1 on eth1"},
     {"bridges of containers are skipped",
      "docker0 172.17.0.1/16, br-0a1b2c3d4e5f 172.18.0.1/16, cni0 10.244.0.1/24, "
-     "virbr0 192.168.122.1/24, kube-ipvs0 10.96.0.1/32 dummy, eth0 10.0.0.1/24",
+     "veth0a1b2c3d 10.244.0.1/32, virbr0 192.168.122.1/24, "
+     "kube-ipvs0 10.96.0.1/32 dummy, eth0 10.0.0.1/24",
      "", "10.0.0.1", ""},
     {"a host with nothing else has no candidate, and its bridge is named",
      "lo 127.0.0.1/8, docker0 172.17.0.1/16", "", "", "172.17.0.1 on docker0"},

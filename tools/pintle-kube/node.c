@@ -453,7 +453,7 @@ static const char *const *pod_ranges(struct program *p)
 static bool host_has_family(struct arena *a, const char *const *ranges, bool ipv6)
 {
     struct ip ip;
-    bool found = ip_parse(slice_str(host_address(a, ipv6)), &ip) && !ip_is_loopback(&ip);
+    bool found = host_is_connected(a, ipv6) && ip_parse(slice_str(host_address(a, ipv6)), &ip);
     STRINGS_EACH (text, ranges) {
         struct cidr range;
         found = found && !(cidr_parse(slice_str(*text), &range) && cidr_contains(&range, &ip));

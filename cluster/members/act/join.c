@@ -78,8 +78,9 @@ static void choose_address(struct arena *a, struct join_call *call, const char *
     if (route.source.len == 0) {
         return;
     }
+    bool is_near = ip_is_loopback(&server) || ip_is_link_local(&server);
     const struct local_address *own =
-        ip_is_loopback(&server) ? NULL : local_address_choose(local_address_list(a), route);
+        is_near ? NULL : local_address_choose(local_address_list(a), route);
     const char *address = ip_text(a, own != NULL ? &own->subnet.ip : &route.source);
     if (!str_eq(address, host_address(a, server.len != 4))) {
         call->address = address;

@@ -78,35 +78,23 @@ static const char *default_interface(struct arena *a)
     return link != NULL ? link->name : NULL;
 }
 
-static const struct local_address *local_addresses(struct arena *a)
-{
-    struct local_address *first = NULL;
-    struct local_address **tail = &first;
-    LINKED_EACH (address, addresses(a)) {
-        LINKED_APPEND(own, a, tail);
-        *own = (struct local_address){NULL, address->subnet, address->interface,
-                                      address->link->flags, address->is_unstable};
-    }
-    return first;
-}
-
 static const char *address_on(struct arena *a, const char *interface, bool ipv6)
 {
     const struct local_address *own = local_address_choose(
-        local_addresses(a), (struct local_route){.link = interface, .ip_len = ipv6 ? 16 : 4});
+        local_address_list(a), (struct local_route){.link = interface, .ip_len = ipv6 ? 16 : 4});
     return own != NULL && str_eq(own->link, interface) ? ip_text(a, &own->subnet.ip) : NULL;
 }
 
-/* A host without a candidate in either family takes a bridge's address, because its pods reach
- * that, and not the loopback address. */
-static const char *best_address(struct arena *a, bool ipv6)
+/* A host without a candidate takes a bridge's address, because its pods reach that, and not the
+ * loopback address. With `may_change_family`, a candidate of the other family prevents that. */
+static const char *best_address(struct arena *a, bool ipv6, bool may_change_family)
 {
-    const struct local_address *all = local_addresses(a);
+    const struct local_address *all = local_address_list(a);
     struct local_route route = {.link = default_interface(a)};
-    bool is_offline = local_address_choose(all, route) == NULL;
+    bool takes_bridge = !may_change_family || local_address_choose(all, route) == NULL;
     route.ip_len = ipv6 ? 16 : 4;
     const struct local_address *best = local_address_choose(all, route);
-    LINKED_EACH (own, is_offline ? all : NULL) {
+    LINKED_EACH (own, takes_bridge ? all : NULL) {
         route.link = own->link;
         best = best != NULL ? best : local_address_choose(all, route);
     }
@@ -115,7 +103,7 @@ static const char *best_address(struct arena *a, bool ipv6)
 
 const char *host_address(struct arena *a, bool ipv6)
 {
-    return str_or(best_address(a, ipv6), ipv6 ? "::1" : "127.0.0.1");
+    return str_or(best_address(a, ipv6, false), ipv6 ? "::1" : "127.0.0.1");
 }
 
 const char *host_address_after(struct arena *a, const char *address)
@@ -186,7 +174,7 @@ const char *host_address_beside(struct arena *a, const char *address)
 
 bool host_is_connected(struct arena *a, bool ipv6)
 {
-    return best_address(a, ipv6) != NULL;
+    return best_address(a, ipv6, true) != NULL;
 }
 
 bool host_segment_of(struct arena *a, const char *address, struct cidr *out)

@@ -12,7 +12,7 @@
 /* It has the name servers behind the local stub of systemd-resolved. */
 #define HOST_RESOLVED_FILE "/run/systemd/resolve/resolv.conf"
 
-/* An address under which other hosts reach this one, or else the loopback address. */
+/* An address under which other hosts reach this one, or else a bridge's, or else loopback. */
 const char *host_address(struct arena *a, bool ipv6);
 /* `address` while the default route's interface has it or no other, and while there is no such
  * route. Else that interface's address of the same family. */
@@ -28,7 +28,8 @@ bool host_has_stable_address(struct arena *a, const char *address);
 bool host_is_outward(struct arena *a, const char *address);
 /* The address of the other family on the same interface; NULL when there is none. */
 const char *host_address_beside(struct arena *a, const char *address);
-/* Whether host_address finds more than the loopback address. */
+/* Whether host_address finds more than the loopback address. A bridge's address does not count if
+ * other hosts reach this one in the other family. */
 bool host_is_connected(struct arena *a, bool ipv6);
 /* The subnet in which an address of this host reaches others without a router. False if there is
  * no such address, or if its link has no neighbors, as that of a VPN. */

@@ -173,7 +173,8 @@ static const char *find_ips(struct arena *a, const struct node_config *settings,
                                       : ip_text(a, &ip));
     }
     if (settings->node_ips == NULL) {
-        set_ip(facts, 0, in_either_family(a, settings, str_copy(a, facts->ips[0])));
+        const char *first = host_is_connected(a, false) ? facts->ips[0] : host_address(a, true);
+        set_ip(facts, 0, in_either_family(a, settings, str_copy(a, first)));
     }
     return NULL;
 }

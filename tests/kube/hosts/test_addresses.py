@@ -137,6 +137,24 @@ class OwnAddress(lan.TestCase):
         self.assertEqual(node_address(a, "a"), [a.address])
         await_settled(a)
 
+    def test_a_founder_skips_dockers_bridge_and_names_its_other_addresses(self):
+        a = self.host("a", 1)
+        a.sh(f"{TUNNEL}; ip link add docker0 up type veth; "
+             "ip address add 172.17.0.1/16 dev docker0")
+        self.assertIn(f"reach {a.address}, give --advertise-address. "
+                      "This host also has 203.0.113.2 on tun0\n", a.up("--dry-run"))
+        a.sh("set -e; ip link delete tun0; ip address flush dev eth0; "
+             "ip address add 2001:db8::1/64 dev eth0 nodad")
+        self.assertRegex(a.up("--dry-run"),
+                         "reach 172.17.0.1, give .* other IP family.* 2001:db8::1 on eth0\n")
+
+    def test_a_join_takes_the_link_to_its_server_and_not_that_of_the_default_route(self):
+        a, b = self.host("a", 1), self.host("b", 2)
+        b.sh(f"{TUNNEL}; ip route replace default dev tun0")
+        a.up()
+        b.up(a.invite("--server"))
+        wait_for(lambda: addresses_in(a) == {"a": a.address, "b": b.address}, "the second server")
+
     def test_the_node_of_a_plain_server_has_its_address_in_the_initial_cluster(self):
         a = self.host("a", 1, pods=True, runtime="system")
         a.sh(f"""{TUNNEL}; ip route replace default dev tun0

@@ -371,18 +371,21 @@ static void name_other_addresses(struct program *p, bool has_plan)
     const char *ranges = str_or(p->host.config.requested.service_ranges, "");
     bool ipv6 = ranges[strcspn(ranges, ":,")] == ':';
     const char *address = host_address(p->arena, ipv6);
-    const char *others =
-        local_address_others(p->arena, local_address_list(p->arena), ipv6 ? 16 : 4, address);
+    bool is_other_family = !host_is_connected(p->arena, ipv6) && host_is_connected(p->arena, !ipv6);
+    const char *others = local_address_others(p->arena, local_address_list(p->arena),
+                                              ipv6 != is_other_family ? 16 : 4, address);
+    const char *fix = is_other_family
+                          ? "give --cluster-cidr and --service-cluster-ip-range the other IP family"
+                          : "give --advertise-address";
     if (others[0] == '\0' || option_given(p->flags, OPT_ADVERTISE_ADDRESS) ||
         option_given(p->flags, OPT_BIND_ADDRESS)) {
         return;
     }
     if (has_plan) {
-        printf("If other hosts cannot reach %s, give --advertise-address. This host also has %s\n",
-               address, others);
+        printf("If other hosts cannot reach %s, %s. This host also has %s\n", address, fix, others);
     } else {
-        log_info(p->log, "this host has several addresses; --advertise-address chooses one",
-                 F_STR("address", address), F_STR("others", others));
+        log_info(p->log, "other hosts may not reach this address", F_STR("address", address),
+                 F_STR("others", others), F_STR("next-step", fix));
     }
 }
 

@@ -73,17 +73,21 @@ static void a_host_without_ipv4_uses_ipv6_until_it_has_it(void **state)
     assert_true(ip(r, "address add 2001:db8::7/64 dev eth0 nodad")); /* a floating address */
     assert_true(ip(r, "link add docker0 up type veth peer name inner"));
     assert_true(ip(r, "address add 172.17.0.1/16 dev docker0"));
+    assert_null(node_facts_read(r->a, &settings, &facts));
+    assert_string_equal(facts.ips[0], "2001:db8::5"); /* also without a default route */
     assert_true(ip(r, "-6 route add default dev eth0"));
     assert_null(node_facts_read(r->a, &settings, &facts));
     assert_string_equal(facts.ips[0], "2001:db8::5");
     assert_false(node_facts_follow_address(r->a, &settings, &facts));
+    assert_string_equal(host_address(r->a, false), "172.17.0.1"); /* for a server of IPv4 pods */
 
     assert_true(ip(r, "address add 192.0.2.5/24 dev eth0"));
     assert_true(node_facts_follow_address(r->a, &settings, &facts));
     assert_string_equal(str_join(r->a, facts.ips, ","), "192.0.2.5");
     assert_string_equal(host_address_beside(r->a, "192.0.2.5"), "2001:db8::5");
     assert_true(ip(r, "link delete eth0"));
-    assert_string_equal(host_address(r->a, false), "172.17.0.1"); /* it has nothing else */
+    assert_null(node_facts_read(r->a, &settings, &facts));
+    assert_string_equal(facts.ips[0], "172.17.0.1"); /* it has nothing else */
     assert_true(ip(r, "link delete docker0"));
 }
 
