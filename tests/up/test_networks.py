@@ -18,8 +18,6 @@ from fixtures import PATIENCE_S, PINTLE, tied, wait_for  # isort: skip (case fin
 from fixtures.up import Host, run
 
 PATIENT = f"--command-timeout={PATIENCE_S}s", f"--dial-timeout={PATIENCE_S}s"
-# A dial between members may take an election timeout, so a long one outlasts a loaded machine.
-CALM = "--election-timeout=9000", "--heartbeat-interval=300"
 DOCKER = ("ip link add docker0 up type bridge; ip address add 172.17.0.1/16 dev docker0; "
           "ip link add inner up master docker0 type veth peer name pod; ip link set pod up")
 
@@ -138,7 +136,7 @@ class Networks(Case):
                  despite=(AssertionError, ValueError), pause_max_s=1)
 
     def form(self, hosts, address):
-        hosts[0].up(*CALM)
+        hosts[0].up()
         self.join(hosts[0], hosts[1:])
         self.assert_cluster(hosts, [address.format(n) for n in (1, 2, 3)])
         return hosts
@@ -152,7 +150,7 @@ class Networks(Case):
             self.machine(name, f"wan{name}=198.51.100.{n}/24", f"lan=10.1.0.{n}/24",
                          via="198.51.100.254") for n, name in enumerate("abc", 1)]
         other = re.search(r"cannot reach 198.51.100.1, give --address.* also has (\S+) on eth1\n",
-                          a.up(*CALM).said())[1]
+                          a.up().said())[1]
         a.stop()
         self.refuses(a, "pintle recover --address", "up", "--address", other)
         a.launch("recover", "--address", other, "--apply").wait_ready()
@@ -200,7 +198,7 @@ class Networks(Case):
         a = self.machine("a", "inside=10.1.0.1/24", via="10.1.0.254")
         others = [self.machine(name, f"lan=198.51.100.{n}/24") for n, name in ((2, "b"), (3, "c"))]
         self.refuses(a, "behind NAT add --listen-address", "up", "--address=198.51.100.1")
-        a.up(*CALM, "--address=198.51.100.1", "--listen-address=0.0.0.0")
+        a.up("--address=198.51.100.1", "--listen-address=0.0.0.0")
         self.join(a, others)
         self.assert_cluster([a, *others], [f"198.51.100.{n}" for n in (1, 2, 3)])
         self.reaches(others[0], self.application(a, "shop", "--prefix=/shop/"), "198.51.100.1")
@@ -215,7 +213,7 @@ class Networks(Case):
         a, b, c = hosts = self.three("lan=10.1.0.{}/24")
         self.refuses(a, "lookup a.store.test: .*add that name", "up", "--address=a.store.test")
         self.name_hosts(*(f"10.1.0.{n} {name}.store.test" for n, name in enumerate("abc", 1)))
-        a.up(*CALM, "--address=a.store.test")
+        a.up("--address=a.store.test")
         for host in b, c:
             self.join(a, [host], f"--address={host.name}.store.test")
         self.assert_cluster(hosts, [f"{name}.store.test" for name in "abc"])
@@ -233,7 +231,7 @@ class Networks(Case):
         names, invitation = [f"{name}.store.test" for name in "abc"], self.hosts.root / "invitation"
         run([PINTLE, "invite", "--new", ",".join(names), "--out", invitation])
         for host in hosts:
-            host.launch("up", "--join", invitation, "--found", f"--timeout={PATIENCE_S}s", *CALM)
+            host.launch("up", "--join", invitation, "--found", f"--timeout={PATIENCE_S}s")
         for host in hosts:
             host.process.wait_said("none of these")
         self.name_hosts(*(f"fd00:1::{n} {name}" for n, name in enumerate(names, 1)))
@@ -270,7 +268,7 @@ class Networks(Case):
         return copy
 
     def test_a_cloned_image_is_noticed_and_joins_once_it_is_emptied(self):
-        a = self.machine("a", "lan=10.1.0.1/24").up(*CALM)
+        a = self.machine("a", "lan=10.1.0.1/24").up()
         a.stop()
         b, c = clones = [self.clone(a, f"lan=10.1.0.{n}/24") for n in (2, 3)]
         self.refuses(b, "no longer has the address 10.1.0.1.* a copy", "up")
