@@ -92,7 +92,7 @@ pintle_library(server         DIR tools/pintle SUBDIRS preflight state
        pintle_backup pintle_offsite pintle_member_settings pintle_host_record pintle_report pintle_yaml
        PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 pintle_library(up             DIR tools/pintle/up
-  DEPS pintle_proto pintle_wal pintle_engine pintle_tls pintle_client pintle_metrics_page pintle_task pintle_s3
+  DEPS pintle_proto pintle_wal pintle_engine pintle_srv pintle_tls pintle_client pintle_metrics_page pintle_task pintle_s3
        pintle_migrate pintle_backup pintle_offsite pintle_changes pintle_diagnosis pintle_cli pintle_report
        pintle_member_settings pintle_host_record pintle_server pintle_raft_core pintle_raft_member pintle_etcd)
 add_executable(pintle tools/pintle/main.c)
