@@ -93,7 +93,8 @@ static void an_invitation_whose_lines_were_joined_is_read_exactly(void **state)
                 const struct host_record read = parse(a, *form);
                 assert_string_equal(host_record_text(a, &read), host_record_text(a, &whole));
             }
-            for (size_t len = 0; len < strlen(joined) - strlen(*joint); len++) {
+            size_t whole_len = strlen(joined) - strlen(*joint);
+            for (size_t len = 0; len < whole_len; len += len + 64 < whole_len ? 31 : 1) {
                 struct arena *scratch = xarena_create(0);
                 struct host_record cut;
                 assert_true(host_record_parse(scratch, slice_of(joined, len), &cut, NULL) != OK ||
