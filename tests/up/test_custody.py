@@ -86,9 +86,10 @@ class Custody(Case):
             host.stop()
             host.up(*flags)
         self.wait_faults(b, "old-cas", "The replacement of the CAs is unfinished")
-        old_scrape = self.scraper(b, old)
-        new_scrape = self.scraper(b, self.application(b, "prometheus"))
-        # A member closes a connection that sends no request in its first ten seconds.
+        new = self.application(b, "prometheus")
+        # A member closes a connection that sends no request in its first ten seconds, so no
+        # command may run between these two lines.
+        old_scrape, new_scrape = self.scraper(b, old), self.scraper(b, new)
         self.assertTrue(old_scrape() and new_scrape())
         down.stop()
         said = down.run("up", "--drop-old-cas", status=1)
