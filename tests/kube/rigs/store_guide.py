@@ -106,12 +106,12 @@ class Steps:
         self.check(first, names)
         return hosts
 
-    def check(self, host, names=NAMES):
+    def check(self, host, names=NAMES, may_have=()):
         def is_whole():
             said = run(host, f"exec 2>&1\n{CHECK.strip()} || true")
             # A busy machine's disk is a true fault.
             self.assertLessEqual(set(re.findall(r"(?m)^Fault: (?:\w+ )?(.*)", said)),
-                                 {"has a slow disk."}, said)
+                                 {"has a slow disk.", *may_have}, said)
             self.assertNotIn("Not checked", said)
             voters = re.findall(r"(?m)^(\w+) +(?:leader|follower) ", said)
             self.assertEqual(sorted(voters), list(names), said)
@@ -143,7 +143,7 @@ class Steps:
 class Cases(Steps):
 
     def test_five_members_take_five_commands_and_serve_the_first_steps(self):
-        a, b, c, _, e = self.cluster()
+        a, b, c, d, e = self.cluster()
         self.assertEqual(self.counted(), 5)
         self.assertEqual(run(a, PUT), "OK\n/shop/price\n10\n")
         run(b, f"({WATCH}) >watched 2>&1 </dev/null &")
@@ -159,6 +159,8 @@ class Cases(Steps):
         wait_to_pass(lambda: self.assertRegex(
             run(a, HOLDER), rf"(?m)^root@{c.address}:\d+ +/shop/deploy/"), "the lock's holder")
         self.assertIn("--quota-backend-bytes=8589934592", run(c, CONFIGURE))
+        for host in a, b, d, e:
+            self.assertIn("--quota-backend-bytes=8589934592", run(host, "sudo pintle up"))
         self.check(a)
         self.assertIn("Finished defragmenting", run(a, CONVERT))
         self.assertIn("compacted revision", run(a, CLEAR_ALARM))
@@ -206,13 +208,15 @@ class Cases(Steps):
         self.counted()
         self.assertIn("heals under that member's id", self.follow(REPLACE, c))
         self.assertEqual(self.counted(), 1)
+        run(a, "sudo pintle up --erased c")
         self.check(a)
         self.assertEqual(self.member_ids(a), ids)
         d.power_off()
         d = self.blank_host("d", 14)
         self.assertIn("add --replace", refused(d, JOIN))
-        self.assertIn("replace the CAs", self.follow(REPLACE, d))
+        self.assertIn("still has the keys of the CAs", self.follow(REPLACE, d))
         self.assertEqual(self.counted(), 1)
+        run(a, "sudo pintle up --erased d")
         self.check(a)
         self.assertNotEqual(self.member_ids(a)["d"], ids["d"])
         e.number = 15
@@ -271,6 +275,7 @@ class Cases(Steps):
         run(a, RECOVER)
         hosts = [a, b, *self.blank_hosts("cde", 3)]
         self.follow(JOIN, *hosts[1:])
+        run(a, "sudo pintle up --erased c,d,e")
         self.check(a)
         self.assert_greeting("later", *hosts)
 
@@ -299,13 +304,14 @@ class Cases(Steps):
             self.copy(name, desk, a)
         run(a, fill(RESTORE_BLANK, {",d,e": ""}))
         self.follow(JOIN, *others)
+        run(a, "sudo pintle up --erased b,c")
         self.check(a, "abc")
         self.assert_greeting("last", *hosts)
         run(desk, f"pintlectl --endpoints https://{a.address}:2379 --cacert shop/ca.pem "
                   "--cert shop/cert.pem --key shop/key.pem put /shop/again 1")
 
     def test_applications_are_invited_and_revoked_and_the_cas_replaced(self):
-        a, *others = hosts = self.cluster("abc")
+        a, *others = self.cluster("abc")
         user = re.search(r"shop\+\w+", run(a, INVITE))[0]
         self.assertEqual(run(a, APPLICATION), "OK\n")
         self.assertIn("permission denied", refused(a, fill(APPLICATION, {"put /shop/": "put /"})))
@@ -318,13 +324,12 @@ class Cases(Steps):
         run(a, "sudo pintle invite >old.invitation")
         for host, block in (a, NEW_CAS), *((host, TAKE_CAS) for host in others):
             run(host, block)
-            self.check(a, "abc")
+            self.check(a, "abc", ["replacement of the CAs is unfinished.", "lacks the new CAs."])
             run(a, APPLICATION)
         run(a, f"rm -r shop\n{INVITE}")
-        for host in hosts:
-            run(a, APPLICATION)
-            run(host, DROP_CAS)
-            self.check(a, "abc")
+        run(a, APPLICATION)
+        run(a, DROP_CAS)
+        self.check(a, "abc")
         run(a, APPLICATION)
         self.assertIn("certificate", refused(a, fill(APPLICATION, {"shop/env": "old/env"})))
         d = self.blank_host("d", 4)
