@@ -97,6 +97,7 @@ EXTENDED: Stages = [[part] for part in [
 PREPARATION = {
     "tools/setup build demo test conformance addons emulator browser roots": "*",
     "command -v containerd || tools/setup runtime": "*",
+    "command -v npm || tools/setup npm": "clients",
     "tools/setup-upstream": "*",
     "tests/system/released/build pintle": "upgrades cluster-life etcd",
     "tests/system/released/build pintle-kube": "upgrades cluster-life",
