@@ -63,6 +63,11 @@ class Failures(Case):
             self.assert_says(done, status, "next-step")
             self.assertEqual((done.stdout, done.stderr.splitlines()[-1]),
                              ("", f"{TIMED_OUT}{survivor.url}: etcdserver: no leader"))
+        for words in "endpoint health", "endpoint status", "defrag", "snapshot save saved":
+            done = ctl([survivor], *words.split(), "--user=root:secret", "--dial-timeout=1s",
+                       cwd=self.root)
+            self.assertIn(f"exceeded: {survivor.url}: etcdserver: no leader",
+                          done.stderr.splitlines()[-1], words)
         self.assert_says(ctl([dead, survivor], "get", "k", "--consistency=s",
                              f"--auth-jwt-token={token}"), 0)
         self.assert_says(ctl([survivor, survivor], "watch", "k"), 5, "no leader")
@@ -76,7 +81,8 @@ class Failures(Case):
         self.addCleanup(member.kill)
         member.launch().wait_ready()
         for words in ("get k", "get k --stream", "get k --user=a:b", "lease grant 1",
-                      "lease keep-alive --once 1", "snapshot save saved"):
+                      "lease keep-alive --once 1", "snapshot save saved", "endpoint health",
+                      "endpoint status", "defrag", "move-leader 1"):
             # On a busy machine, the time can end before the certificate has been looked at.
             for seconds in 0.5, 2, 8, 32:
                 last = ctl([member], *words.split(), f"--cacert={other}.crt",
@@ -84,7 +90,7 @@ class Failures(Case):
                            cwd=root).stderr.strip().splitlines()[-1]
                 if "certificate" in last:
                     break
-            self.assertRegex(last, "^Error: .*context deadline exceeded: .*certificate", words)
+            self.assertRegex(last, "^(Error|Failed).*deadline exceeded: .*certificate", words)
 
     def test_keep_alive_ends_when_no_member_answers(self):
         hung, = self.found("a")

@@ -103,6 +103,7 @@ struct endpoint_list endpoints_reachable_first(struct ctl *ctl, struct endpoint_
 bool endpoint_open(struct ctl *ctl, struct endpoint_list e, size_t i, struct conn **out, struct failure *f)
 {
     struct conn_options o = ctl_options_for(ctl, &e.texts[i]);
+    o.explains_timeouts = true;
     if (e.n == 1) {
         *out = ctl_open(&o);
         return true;
@@ -275,6 +276,7 @@ static struct health *check_all(struct ctl *ctl, struct endpoint_list e, uint64_
         list[i].endpoint = e.texts[i];
         list[i].options = ctl_options_for(ctl, &e.texts[i]);
         list[i].options.connects_once = connects_once;
+        list[i].options.explains_timeouts = !connects_once;
         list[i].timeout_ns = timeout_ns;
         list[i].shared = &shared;
         if (pthread_create(&list[i].thread, NULL, health_thread, &list[i]) != 0) {
@@ -338,6 +340,11 @@ int endpoint_health_run(struct ctl *ctl)
     }
     qsort(list, e.n, sizeof(*list), by_place);
     print_health(ctl, list, e.n);
+    for (size_t i = 0; i < e.n; i++) {
+        if (strstr(list[i].error, "deadline exceeded") != NULL) {
+            ctl_fail(EXIT_ERROR, "unhealthy cluster: %s", list[i].error);
+        }
+    }
     if (failed) {
         ctl_fail(EXIT_ERROR, "unhealthy cluster");
     }

@@ -141,6 +141,7 @@ static struct conn *find_leader(struct ctl *ctl, uint64_t *leader)
     for (size_t i = 0; i < ctl->options.n_endpoints; i++) {
         struct conn_options o = ctl_options_for(ctl, &ctl->options.endpoints[i]);
         o.connects_once = ctl->options.n_endpoints > 1;
+        o.explains_timeouts = !o.connects_once;
         struct conn *c = NULL;
         struct failure f;
         Etcdserverpb__StatusResponse *r = NULL;

@@ -204,6 +204,7 @@ int snapshot_save_run(struct ctl *ctl)
                  (int)all.len, all.len == 0 ? "" : (const char *)all.data);
     }
     ctl->options = ctl_options_for(ctl, endpoint);
+    ctl->options.explains_timeouts = true;
     if (flag(&ctl->flags, OPT_COMMAND_TIMEOUT)->changed) {
         s.deadline = ctl_deadline(ctl);
     }
