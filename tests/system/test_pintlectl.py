@@ -29,7 +29,7 @@ def version_of(program):
 
 
 VERSION = version_of(THEIRS)
-OWN_COMMANDS = {"status", "usage", "top", "dashboard", "report"}
+OWN_COMMANDS = {"status", "usage", "top", "dashboard", "report", "clients", "changes", "undo"}
 NEW = VERSION.startswith("3.7")
 
 
