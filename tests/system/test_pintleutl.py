@@ -17,7 +17,7 @@ from test_snapshot import BoltFile, oracles, start_etcd
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
 ETCDUTL = os.environ.get("PINTLE_ETCDUTL") or shutil.which("etcdutl")
 FORMATS = ("simple", "json", "fields", "table")
-HELP_ROW = re.compile(r"^( {2,6}(?:-.*?|[a-z]+))  .*", re.M)  # the name stays; the text is our own
+HELP_ROW = re.compile(r"^( {2,6}(?:-.*?|[a-z]+)(?=  )|  [a-z]+-[a-z]+) .*", re.M)  # the name stays; the text is our own
 
 
 def shared_rows(ours, theirs):
