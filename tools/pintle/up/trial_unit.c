@@ -67,13 +67,15 @@ const char *host_ask_service(struct host *h, const char *question, const char *a
     const char *unit = path_join(a, RUNTIME_UNITS, name);
     const char *settings = str_printf(a, "%s.env", unit), *output = str_printf(a, "%s.out", unit);
     const char *program = "pintle";
+    /* Without the host's lock, another command may be using the service's directories. */
+    bool may_change = h->is_service && !h->is_dry_run;
     const char *text = copy_unit(h, settings, &program);
     text = str_printf(a, "%s\n" TRIAL_SETTINGS "%sStandardOutput=file:%s\nExecStart=%s %s %s %s\n",
-                      text, h->is_dry_run ? DRY_SETTINGS : "", output, program, TRIAL_COMMAND,
+                      text, may_change ? "" : DRY_SETTINGS, output, program, TRIAL_COMMAND,
                       question, str_base64(a, slice_str(argument), BASE64_URL_UNPADDED));
     const char *const *made = STRINGS(unit, settings, output);
     STRINGS_EACH (path, STRINGS(SYSTEM_DATA_DIR, SYSTEM_STATE_DIR)) { /* by StateDirectory= */
-        made = files_exist(*path) ? made : string_list_with(a, made, *path);
+        made = !may_change || files_exist(*path) ? made : string_list_with(a, made, *path);
     }
     host_write_as_root(h);
     const char *variables = h->settings != NULL ? host_settings_text(h) : "";
