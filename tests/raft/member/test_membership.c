@@ -196,6 +196,33 @@ static void a_promotion_that_fails_is_repeated_after_a_request_timeout(void **st
     assert_after(r, 2 * REQUEST_TIMEOUT, rig_logged(r, "promoting a learner") == 2);
 }
 
+static void only_a_marked_learner_is_added_while_a_voter_is_down(void **state)
+{
+    static const char *const urls[] = {"http://d:1", NULL};
+    static const struct member_change add = {MEMBER_ADD_LEARNER, MEMBER_ID(3), urls, true};
+    struct rig *r = rig_leader(state, 3);
+    r->m->cfg.strict_reconfig = true;
+    r->peers[2].silent = true;
+    r->peers[2].linked_since_ms = 0;
+    assert_answer(rig_change(r, MEMBER_ADD, 3), ERR_UNHEALTHY);
+    assert_answer(rig_change(r, MEMBER_ADD_LEARNER, 3), ERR_UNHEALTHY);
+    assert_answer(rig_ask(r, (struct member_op){.kind = MEMBER_CHANGE, .change = &add}), OK);
+
+    /* It has caught up and then died. Its vote would cost the quorum. */
+    rig_publish(r, 3);
+    r->peers[3].silent = true;
+    rig_run(r, 10 * ELECTION);
+    assert_int_equal(raft_conf(r->m->raft)->voters.n, 3);
+    assert_answer(rig_put(r, 1), OK);
+
+    r->peers[3].silent = false;
+    r->peers[3].report.voters = 0x3;
+    rig_run(r, 10 * ELECTION);
+    assert_int_equal(raft_conf(r->m->raft)->voters.n, 4);
+    assert_answer(rig_put(r, 1), OK);
+    assert_answer(rig_change(r, MEMBER_REMOVE, 2), OK);
+}
+
 /* --- removal --- */
 
 static void a_removed_member_ends_when_a_majority_knows_or_after_its_wait(void **state)
@@ -283,6 +310,7 @@ int main(void)
         RIG_TEST(a_marked_learner_is_promoted_once_it_has_been_steady),
         RIG_TEST(a_marked_learner_waits_while_anything_is_wrong),
         RIG_TEST(a_promotion_that_fails_is_repeated_after_a_request_timeout),
+        RIG_TEST(only_a_marked_learner_is_added_while_a_voter_is_down),
         RIG_TEST(a_removed_member_ends_when_a_majority_knows_or_after_its_wait),
         RIG_TEST(a_removal_is_applied_when_its_commit_is_durable),
         RIG_TEST(the_last_voter_gets_the_vote_of_a_removed_member_with_a_longer_log),
