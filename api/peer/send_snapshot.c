@@ -151,6 +151,12 @@ static void on_close(struct peer_conn *c)
     }
 }
 
+/* The other side would ignore such a transfer in the end, and refuse the present leader's until then. */
+static bool is_of_old_term(const struct snapshot_send *s)
+{
+    return s->pairs && engine_applied_term(member_engine(s->t->member)) > s->message->term;
+}
+
 static void end(struct snapshot_send *s, enum peer_outcome outcome, const char *reason)
 {
     struct peer *p = s->conn.peer;
@@ -172,7 +178,7 @@ static void end(struct snapshot_send *s, enum peer_outcome outcome, const char *
                  F_UINT("bytes", s->info.bytes), F_STR("error", text));
         metrics_count(p->metrics.snapshots_failed, 1);
     }
-    report_snapshot_error(p, outcome == PEER_OK ? NULL : text);
+    report_snapshot_error(p, outcome == PEER_OK || is_of_old_term(s) ? NULL : text);
     let_go(s);
     if (!s->away) {
         send_free(s);
@@ -374,6 +380,7 @@ static bool take_offset(struct snapshot_send *s, unsigned status)
     if (s->pairs && has_offset && offset > s->staged_bytes) {
         s->staged_bytes = offset;
         s->n_signs = 0;
+        report_snapshot_error(s->conn.peer, NULL);
     }
     if (status == PACKED_STATUS_LATER || (s->pairs && status == PACKED_STATUS_WHOLE)) {
         s->broken_ms = loop_now_ms(s->t->cfg.loop); /* it is still writing or checking what it has */
@@ -524,8 +531,7 @@ static void work_start(struct snapshot_send *s)
 static void on_sign(struct loop *l, struct loop_timer *timer)
 {
     struct snapshot_send *s = CONTAINER_OF(timer, struct snapshot_send, sign);
-    /* The other side would ignore it in the end, and refuse the present leader's until then. */
-    if (s->pairs && engine_applied_term(member_engine(s->t->member)) > s->message->term) {
+    if (is_of_old_term(s)) {
         end(s, PEER_FAILED, "the term has changed");
         return;
     }

@@ -524,6 +524,16 @@ static bool fails_within(struct world *w, uint64_t ms)
     return false;
 }
 
+static bool reports_a_failure(struct world *w)
+{
+    struct bytes page = {0};
+    metrics_render(w->nodes[0].metrics, &page);
+    bytes_add(&page, "", 1);
+    bool reports = strstr((const char *)page.data, "\npintle_peer_snapshot_failing{") != NULL;
+    bytes_deinit(&page);
+    return reports;
+}
+
 /* A transfer whose receiver has stopped in a write. */
 static struct world *open_stalled(void)
 {
@@ -544,7 +554,9 @@ static void test_a_slow_receiver_is_waited_for(void **state)
         set_number(to, &to->m.hold_write_at, to->m.written + 1);
         wait_for(to, waits_for_its_disk);
     }
+    bool reports = reports_a_failure(w);
     set_number(to, &to->m.hold_write_at, 0);
+    assert_false(reports);
     wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED, 1);
     assert_int_equal(to->m.n_discarded, 0);
     assert_clean(w);
@@ -557,6 +569,7 @@ static void test_a_receiver_that_hangs_releases_the_senders_store(void **state)
     assert_true(fails_within(w, 2 * SNAPSHOT_PAIRS_SIGNS_MAX * SNAPSHOT_SIGN_MS));
     wait_for(&w->nodes[0], has_released_its_store);
     set_number(&w->nodes[1], &w->nodes[1].m.hold_write_at, 0);
+    assert_true(reports_a_failure(w));
     assert_clean(w);
 }
 
@@ -582,6 +595,7 @@ static void test_a_new_term_ends_the_transfer(void **state)
     assert_true(fails_within(w, 2 * SNAPSHOT_SIGN_MS));
     wait_for(&w->nodes[0], has_released_its_store);
     set_number(&w->nodes[1], &w->nodes[1].m.hold_write_at, 0);
+    assert_false(reports_a_failure(w));
     assert_clean(w);
 }
 
@@ -594,6 +608,7 @@ static void test_a_full_disk_discards_the_staged_store(void **state)
     wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_FAILED, 1);
     wait_for(&w->nodes[1], has_discarded);
     assert_int_equal(w->nodes[1].m.n_staged, 0);
+    assert_true(reports_a_failure(w));
     assert_clean(w);
 }
 
