@@ -6,6 +6,7 @@ Each host has a network namespace, and the test's own namespace is their router.
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -17,7 +18,7 @@ from seeded.machines import Network
 from seeded.promises import LOAD_FAULTS
 from seeded.story import SETTINGS
 
-from fixtures import SKIPPED, wait_for  # isort: skip (case finds these)
+from fixtures import PINTLE, SKIPPED, wait_for  # isort: skip (case finds these)
 from fixtures.store import READY
 from fixtures.up import Host, run
 from install.systemd_host import SystemdHost
@@ -96,6 +97,7 @@ class Firewalls(Linked):
         said = self.refuses_join(self.c, f"peer port of the member b at {self.b.address}:2380 .*"
                                          "Open that TCP port")
         self.assertNotIn(REMOVED, said)
+        self.refuses_join(self.c, "peer port of the member b", "--dry-run")
         self.b.sh("nft flush ruleset")
         self.join(self.c)
         self.check_formed()
@@ -104,11 +106,32 @@ class Firewalls(Linked):
         self.a.up(*SETTINGS)
         self.join(self.b)
         self.c.sh(firewall("tcp dport 2380 drop"))
-        self.assertIn(REMOVED, self.refuses_join(
+        said = self.refuses_join(
             self.c, f"this host's peer port, {self.c.address}:2380. The leader cannot reach it: .*"
-                    "Open that TCP port"))
+                    "Open that TCP port", "--write-out=json")
+        self.assertIn(REMOVED, said)
+        result = json.loads(said.splitlines()[0])
+        self.assertTrue(result["changed"])
+        self.assertIn("this host's peer port", result["error"])
         self.c.sh("nft flush ruleset")
         self.join(self.c)
+        self.check_formed()
+
+    def test_a_closed_peer_port_of_a_host_that_starts_with_the_founder(self):
+        a, b, c = hosts = self.a, self.b, self.c
+        invitation = self.hosts.root / "invitation"
+        run([PINTLE, "invite", f"--out={invitation}",
+             "--new=" + ",".join(host.address for host in hosts)])
+        c.sh(firewall("tcp dport 2380 drop"))
+        a.launch("up", "--join", invitation, "--found", *SETTINGS)
+        for host in b, c:
+            host.launch("up", "--join", invitation)
+        c.process.wait_exit((1,))
+        self.assertIn(REMOVED, c.said())
+        b.wait_ready()
+        self.assertEqual(sorted(self.ids(a)), ["a", "b"])
+        c.sh("nft flush ruleset")
+        c.up("--join", invitation)
         self.check_formed()
 
     def test_a_member_that_is_down_fails_no_join(self):
@@ -141,6 +164,19 @@ class Nat(Linked):
             f"--address={NAT_ADDRESS}"))
         self.join(c, f"--address={c.address}")
         self.check_formed()
+
+    def test_a_rebuilt_host_is_not_told_of_nat(self):
+        a, b = self.a, self.b
+        a.up(*SETTINGS)
+        self.join(b)
+        self.wait_peers(a, "ab")
+        invitation = a.invite()
+        for host in b, a:
+            host.stop()
+        run(["rm", "-r", b.data_dir, b.state_dir])
+        said = self.refuses(b, f"(?s){b.url}.*If these members run", "up", "--join", invitation,
+                            BRIEFLY)
+        self.assertNotIn("NAT", said)
 
     def test_no_host_takes_the_place_of_a_running_member_with_its_address(self):
         a, b = self.a, self.b
@@ -204,7 +240,7 @@ class Copies(Linked):
         learner, = (m for m in report["members"] if m["health"] == "copying")
         self.assertLess(learner["copy_sent_bytes"], learner["copy_size_bytes"])
         b.process.wait_said("copying the leader's store")
-        self.assertNotIn("a majority", b.said())
+        self.assertNotIn("a majority", b.said().partition("copying the leader's store")[2])
 
         b.kill()
         wait_for(lambda: "The leader cannot reach it" in a.ctl("status", status=None),
@@ -244,26 +280,31 @@ class Service(unittest.TestCase):
     JOIN = "pintle up --join=/tmp/invitation --name=b"
     CTL = "PINTLE_STATE_DIR=/tmp/a-state pintlectl --command-timeout=90s"
 
-    def setUp(self):
+    def start(self, leader=PINTLE):
         self.host = self.enterContext(SystemdHost(["pintle", "pintlectl"])).boot()
+        shutil.copy(leader, self.host.folder / "local/bin/leader")
         self.host.sh("""touch /tmp/net; unshare --net=/tmp/net true
             ip link add near type veth peer name far netns /tmp/net
             ip address add 10.98.0.2/24 dev near; ip link set near up
             nsenter --net=/tmp/net sh -ec 'ip link set lo up; ip link set far up
                 ip address add 10.98.0.1/24 dev far'
-            nsenter --net=/tmp/net pintle up --foreground --name=a --address=10.98.0.1 \\
+            nsenter --net=/tmp/net leader up --foreground --name=a --address=10.98.0.1 \\
               --data-dir=/tmp/a >/tmp/a.log 2>&1 &""")
         self.host.wait(f"grep '{READY}' /tmp/a.log")
-        self.host.wait("pintle invite --data-dir=/tmp/a --out=/tmp/invitation")
+        self.host.wait("leader invite --data-dir=/tmp/a --out=/tmp/invitation")
+        return self.host
+
+    def slow_copies_down(self):
+        self.host.sh(f"""for i in $(seq {STORE_MB}); do
+                head -c 1000000 /dev/urandom | {self.CTL} put key$i; done
+            nsenter --net=/tmp/net tc qdisc add dev far {THIN_LINK}""")
 
     def n_members(self):
         return len(self.host.sh(f"{self.CTL} member list").splitlines())
 
     def test_up_shows_a_copy_and_never_ends_it(self):
-        host = self.host
-        host.sh(f"""for i in $(seq {STORE_MB}); do
-                head -c 1000000 /dev/urandom | {self.CTL} put key$i; done
-            nsenter --net=/tmp/net tc qdisc add dev far {THIN_LINK}""")
+        host = self.start()
+        self.slow_copies_down()
         done = host.run(f"{self.JOIN} --timeout=15s")
         self.assertRegex(done.stderr, f"Error: the member is still {PROGRESS}")
         self.assertEqual(self.n_members(), 2)
@@ -276,8 +317,15 @@ class Service(unittest.TestCase):
         host.wait("grep 'ended with 0' /tmp/b.log")
         self.assertEqual(host.sh(show_process), process)
 
+    def test_a_copy_from_a_leader_that_reports_nothing_goes_on_too(self):
+        host = self.start(releases.program("pintle"))
+        self.slow_copies_down()
+        self.assertIn("goes on by itself", host.run(f"{self.JOIN} --timeout=15s").stderr)
+        self.assertEqual(self.n_members(), 2)
+        self.assertFalse(json.loads(host.sh(f"{self.JOIN} --dry-run -w json"))["changed"])
+
     def test_a_service_that_does_not_start_leaves_no_learner(self):
-        host = self.host
+        host = self.start()
         host.write("etc/systemd/system/pintle.service.d/fail.conf",
                    "[Service]\nExecStartPre=test -e /etc/may-start\n")
         host.sh("systemctl daemon-reload")

@@ -12,6 +12,7 @@
 #include "api/proto/insight.pb-c.h"
 #include "base/clock.h"
 #include "base/linked.h"
+#include "base/local_address.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 #include "base/thread.h"
@@ -343,22 +344,26 @@ const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint
     return NULL;
 }
 
+/* Members at other addresses could not have reached one at a shared address. So in a list with any of
+ * those, this host's address is that of the member which it replaces. */
 const char *ask_explain_own_address(struct host *h, const char *const *urls)
 {
+    const char *address = NULL;
     STRINGS_EACH (url, urls) {
-        const char *address = str_of_slice(h->arena, url_split(slice_str(*url)).host.name);
+        address = str_of_slice(h->arena, url_split(slice_str(*url)).host.name);
         const char *port = str_of_slice(h->arena, url_split(slice_str(*url)).host.port);
-        if (own_address_bind_error(address, port) == 0) {
-            return str_printf(
-                h->arena,
-                "\nThis host has the address %s too, so it has dialed itself. Hosts behind NAT, as "
-                "under Vagrant, can all have the same one. Unless this host replaces that member, "
-                "run `pintle up --address` there with an address that other hosts reach, and join "
-                "with a new invitation.",
-                address);
+        if (local_address_is_missing(address) || own_address_bind_error(address, port) != 0) {
+            return NULL;
         }
     }
-    return "";
+    return address == NULL
+               ? NULL
+               : str_printf(h->arena,
+                            "\nThis host has the address %s too, so it has dialed itself. Hosts "
+                            "behind NAT, as under Vagrant, can all have the same one. Unless this "
+                            "host replaces that member, run `pintle up --address` there with an "
+                            "address that other hosts reach, and join with a new invitation.",
+                            address);
 }
 
 /* Certificates of `pintle up` are valid from 1970, and for at least a month from their issuer's date.
@@ -383,10 +388,8 @@ static const char *explain_refusal(struct host *h, const char *problems)
 
 static const char *explain_silence(struct host *h, const char *const *urls)
 {
-    const char *own = ask_explain_own_address(h, urls);
-    return own[0] != '\0'
-               ? own
-               : "\nIf these members run, open their client and peer ports to this host.";
+    return str_or(ask_explain_own_address(h, urls),
+                  "\nIf these members run, open their client and peer ports to this host.");
 }
 
 struct target ask_target(struct host *h, const char *const *urls)
@@ -405,8 +408,8 @@ struct target ask_target(struct host *h, const char *const *urls)
         if (is_late) {
             bool is_new = h->record.phase != PHASE_MEMBER && !s.has_status;
             host_fail(h, "no member with a quorum answers%s.%s%s%s",
-                      h->added.peer_url == NULL ? ", so nothing was changed" : " any more",
-                      s.problems, is_new ? explain_silence(h, urls) : "", host_moved_advice(h));
+                      h->change == NULL ? ", so nothing was changed" : " any more", s.problems,
+                      is_new ? explain_silence(h, urls) : "", host_moved_advice(h));
         }
         (void)poll(NULL, 0, ASK_PAUSE_MS);
     }

@@ -60,7 +60,7 @@ const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint
 struct target ask_target(struct host *h, const char *const *urls);
 /* The same for this host's own cluster. */
 struct target ask_own_cluster(struct host *h);
-/* A paragraph for an error, if one of these URLs of other members leads to this host; else "". */
+/* A paragraph for an error, if all these URLs of other members lead to this host; else NULL. */
 const char *ask_explain_own_address(struct host *h, const char *const *urls);
 
 /* The leader's /metrics, or NULL. The next two functions read it, and take NULL too. */

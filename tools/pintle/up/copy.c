@@ -32,8 +32,10 @@ bool host_follow_copy(struct host *h, uint64_t *ask_at_ms, uint64_t *end_ms)
     } else if (is_late && cluster != NULL && h->record.phase != PHASE_MEMBER) {
         /* A member that has run before may be unreachable only because it still opens its store. */
         host_fail(h, "the new member is not ready, although its cluster has a quorum. %s",
-                  joining.fix[0] != '\0' ? str_printf(h->arena, "%s %s", joining.text, joining.fix)
-                                         : HOST_JOURNAL " shows what it waits for.");
+                  joining.fix[0] != '\0'
+                      ? str_printf(h->arena, "%s %s", joining.text, joining.fix)
+                      : "If it is copying the store, it goes on by itself. " HOST_JOURNAL
+                        " shows what it waits for.");
     }
     return !is_late || joining.state == JOINING_COPYING;
 }

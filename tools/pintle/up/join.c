@@ -386,14 +386,13 @@ static bool is_recorded(const struct host *h, const struct join *j)
            h->record.member_id == j->plan.self->id && h->record.phase != PHASE_REMOVED;
 }
 
-/* Whether the service is copying the store for an earlier run of this join. A restart would begin the
- * copy again, so a script that repeats the join might never see its end. */
+/* Whether the service may be copying the store for an earlier run of this join. A restart would begin
+ * the copy again, so a script that repeats the join might never see its end. */
 static bool is_copying(struct host *h, const struct join *j)
 {
     return h->is_service && j->data.kind != DATA_MEMBER && is_recorded(h, j) &&
-           !host_has_changes(h) &&
-           ask_joining(h, ask_leaders_page(h, &j->target), j->plan.self->id).state ==
-               JOINING_COPYING;
+           !host_has_changes(h) && host_service_has_process(h) &&
+           way_may_be_copying(h, &j->target, j->plan.self->id);
 }
 
 void up_join_run(struct host *h)

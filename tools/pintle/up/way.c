@@ -73,7 +73,7 @@ void way_check_out(struct host *h, const char *const *urls, struct target target
                       "that member is up. Open that TCP port to this host, in the member's "
                       "firewall and in any between, and repeat this command.%s",
                       m->name, url_address(m->peer_url), error,
-                      ask_explain_own_address(h, STRINGS(m->peer_url)));
+                      str_or(ask_explain_own_address(h, STRINGS(m->peer_url)), ""));
         }
         (void)poll(NULL, 0, (int)(next_ms - MIN(next_ms, now_ms)));
     }
@@ -140,12 +140,16 @@ void way_check_in(struct host *h, const char *const *urls, const struct known_me
 
 /* --- after a failure --- */
 
-/* A leader that reports nothing may be sending the store whenever it has a link to the learner. */
-static bool may_be_copying(struct host *h, const struct target *target, uint64_t id)
+/* A leader that reports nothing may be sending the store whenever it has a link to the member. The
+ * request for its page may time out behind a copy, but only if this host has started that member. */
+bool way_may_be_copying(struct host *h, const struct target *target, uint64_t id)
 {
     const char *page = ask_leaders_page(h, target);
+    if (page == NULL) {
+        return id == h->record.member_id;
+    }
     enum joining_state state = ask_joining(h, page, id).state;
-    return state == JOINING_UNKNOWN ? page == NULL || ask_leader_has_link(h, target, page, id)
+    return state == JOINING_UNKNOWN ? ask_leader_has_link(h, target, page, id)
                                     : state == JOINING_COPYING || state == JOINING_REACHED;
 }
 
@@ -158,11 +162,11 @@ void way_withdraw(struct host *h)
     }
     const struct target *target = ask_quorum_of(h, added.urls, added.cluster_id);
     const struct known_member *m = target != NULL ? listed_at(target, added.peer_url) : NULL;
-    bool is_recorded = m != NULL && m->id == h->record.member_id;
     if (target != NULL &&
-        (m == NULL || m->name[0] != '\0' || (is_recorded && may_be_copying(h, target, m->id)))) {
+        (m == NULL || m->name[0] != '\0' || way_may_be_copying(h, target, m->id))) {
         return;
     }
+    bool is_recorded = m != NULL && m->id == h->record.member_id;
     if (is_recorded) {
         host_stop(h);
         h->has_stopped_service = false; /* it would wait for ever for a peer that lists it */

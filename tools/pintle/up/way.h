@@ -18,6 +18,8 @@ void way_check_out(struct host *h, const char *const *urls, struct target target
 /* Fail unless a member connects to this host's peer port. The cluster must list `self`, and this
  * host's member must be stopped. */
 void way_check_in(struct host *h, const char *const *urls, const struct known_member *self);
+/* Whether the member runs and catches up, as far as the leader tells. */
+bool way_may_be_copying(struct host *h, const struct target *target, uint64_t id);
 /* Remove the learner of h->added, unless it has started or is catching up, and say so. */
 void way_withdraw(struct host *h);
 
