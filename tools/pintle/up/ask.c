@@ -26,7 +26,8 @@
 #define CONNECT_MS 3000u
 #define CALL_MS 8000u /* longer than a member waits for a proposal */
 #define STATUS_MS 2000u
-#define METRICS_MS 5000u
+#define PAGE_MS 60000u /* the leader's page may share a thin link with a copy */
+#define PAGE_SILENT_S 10
 #define EXPIRED " expired" /* is in the error, whichever side has refused a certificate's dates */
 
 /* Makes one call on a new connection. It uses no arena, so it may run on any thread. ERR_PERM means
@@ -458,7 +459,14 @@ const char *ask_leaders_page(struct host *h, const struct target *target)
     const struct known_member *leader = host_record_find(target->members, target->leader_id);
     struct bytes body = {0};
     const char *url = str_printf(h->arena, "%s/metrics", leader != NULL ? leader->client_url : "");
-    CURLcode code = metrics_page_get_once(&h->tls, url, "", METRICS_MS, &body);
+    CURL *curl = curl_easy_init();
+    ASSERT(curl != NULL);
+    (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    (void)curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)CALL_MS);
+    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, (long)PAGE_SILENT_S);
+    CURLcode code = metrics_page_get(curl, &h->tls, url, PAGE_MS, &body);
+    curl_easy_cleanup(curl);
     const char *page = str_take_bytes(h->arena, &body);
     return code == CURLE_OK && strstr(page, "\netcd_server_is_leader 1\n") != NULL ? page : NULL;
 }
