@@ -272,7 +272,7 @@ static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, vo
         s = xcalloc(1, sizeof(*s));
         s->net = n;
         s->fd = fd;
-        s->duplicate = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+        s->duplicate = dup(fd); /* ThreadSanitizer does not see F_DUPFD_CLOEXEC */
         int status = s->duplicate < 0 ? uv_translate_sys_error(errno)
                                       : uv_poll_init(loop_uv(n->loop), &s->poll, s->duplicate);
         if (status != 0) {
@@ -281,6 +281,7 @@ static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, vo
             fail_unwatched(easy, status);
             return 0;
         }
+        (void)fcntl(s->duplicate, F_SETFD, FD_CLOEXEC);
         s->poll.data = s;
         (void)curl_multi_assign(n->multi, fd, s);
     }
