@@ -15,7 +15,7 @@
 #define PAIRS_FORMAT 1u
 /* zstd's fastest ordinary level, so that compressing does not slow down a fast link much. */
 #define LEVEL 1
-#define HASTY_LEVEL (-1000)    /* it finds only long repetitions, and copies the rest */
+#define FASTEST_LEVEL (-1000)  /* it finds only long repetitions, and copies the rest */
 #define FIRST_BYTES (2u << 20) /* so much goes out before the link is judged */
 #define SLOW_NS_PER_BYTE 10u   /* 100 MB/s, which a link of one gigabit just exceeds */
 #define WINDOW_LOG_MAX 20      /* a zstd window of 1 MiB, which bounds the receiver's memory */
@@ -62,7 +62,7 @@ enum packed_pace packed_next_pace(enum packed_pace pace, uint64_t plain_bytes, u
     return is_fast ? pace : PACKED_SLOW_LINK;
 }
 
-enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty, struct bytes *out,
+enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_fastest, struct bytes *out,
                        struct err_ctx *ec)
 {
     static_assert(SNAPSHOT_PIECE_BYTES <= 1u << WINDOW_LOG_MAX, "the receiver takes every frame");
@@ -71,7 +71,8 @@ enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty, st
         ASSERT(*packer != NULL);
         (void)ZSTD_CCtx_setParameter(*packer, ZSTD_c_checksumFlag, 1);
     }
-    (void)ZSTD_CCtx_setParameter(*packer, ZSTD_c_compressionLevel, is_hasty ? HASTY_LEVEL : LEVEL);
+    (void)ZSTD_CCtx_setParameter(*packer, ZSTD_c_compressionLevel,
+                                 is_fastest ? FASTEST_LEVEL : LEVEL);
     size_t room = ZSTD_compressBound(plain.len);
     bytes_reset(out);
     size_t n = ZSTD_compress2(*packer, bytes_reserve(out, room), room, plain.data, plain.len);

@@ -48,9 +48,9 @@ enum packed_pace { PACKED_UNKNOWN_LINK, PACKED_FAST_LINK, PACKED_SLOW_LINK };
 
 /* The sender has packed `plain_bytes` so far, and has spent `waited_ns` between the pieces. */
 enum packed_pace packed_next_pace(enum packed_pace pace, uint64_t plain_bytes, uint64_t waited_ns);
-/* Compresses `plain` into one frame, which replaces the contents of `out`. A hasty frame is hardly
- * smaller than `plain`. *packer is created at the first call. */
-MUST_CHECK enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_hasty,
+/* Compresses `plain` into one frame, which replaces the contents of `out`. At the fastest
+ * level the frame is hardly smaller than `plain`. *packer is created at the first call. */
+MUST_CHECK enum err packed_encode(ZSTD_CCtx **packer, struct slice plain, bool is_fastest,
                                   struct bytes *out, struct err_ctx *ec);
 /* Decompresses the next bytes of the body, which may end within a frame, and passes the result to
  * `write` in pieces of bounded size. *unpacker is created at the first call. Returns ERR_CORRUPT,

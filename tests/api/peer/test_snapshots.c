@@ -352,7 +352,7 @@ static void test_only_a_slow_link_gets_small_frames(void **state)
     (void)state;
     static const struct {
         uint64_t plain_bytes, waited_ms;
-        bool is_hasty;
+        bool is_fastest;
     } rows[] = {{0, 0, false}, {1 << 20, 0, false}, {100 << 20, 500, true}, {110 << 20, 2000, false},
                 {900 << 20, 3000, false}};
     enum packed_pace pace = PACKED_UNKNOWN_LINK;
@@ -365,10 +365,10 @@ static void test_only_a_slow_link_gets_small_frames(void **state)
     ZSTD_DCtx *unpacker = NULL;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         pace = packed_next_pace(pace, rows[i].plain_bytes, rows[i].waited_ms * 1000000);
-        bool is_hasty = pace == PACKED_FAST_LINK;
-        assert_int_equal(is_hasty, rows[i].is_hasty);
-        assert_int_equal(packed_encode(&packer, bytes_slice(&text), is_hasty, &frame, NULL), OK);
-        assert_int_equal(frame.len > text.len / 2, is_hasty);
+        bool is_fastest = pace == PACKED_FAST_LINK;
+        assert_int_equal(is_fastest, rows[i].is_fastest);
+        assert_int_equal(packed_encode(&packer, bytes_slice(&text), is_fastest, &frame, NULL), OK);
+        assert_int_equal(frame.len > text.len / 2, is_fastest);
         bytes_reset(&back);
         assert_int_equal(packed_decode(&unpacker, bytes_slice(&frame), collect, &back, NULL), OK);
         assert_true(slice_eq(bytes_slice(&back), bytes_slice(&text)));
