@@ -726,6 +726,38 @@ static void packing_leaves_fewer_pages_than_single_deletions(void **state)
     assert_true(in_use[1] < in_use[0] * 3 / 4);
 }
 
+static void packing_a_damaged_key_keeps_the_record_that_it_names(void **state)
+{
+    struct fixture *f = *state;
+    enum { DAMAGED = 1001, NAMED = DAMAGED ^ 0x1000, FIRST = 800, N_DELETED = 200 };
+    struct model m = {0};
+    open_ok(f);
+    churn(f, &m, MODEL_RECORDS, 200, 0, true);
+    uint8_t pair[17 + 2 * PAGE], bytes[N_DELETED][17];
+    size_t pair_bytes = long_key(DAMAGED, pair).len + value_for(&m, DAMAGED, pair + 17).len;
+    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+    uint8_t *file = mmap(NULL, (size_t)size_of(f), PROT_READ, MAP_SHARED, fd, 0);
+    const uint8_t *at = memmem(file, (size_t)size_of(f), pair, pair_bytes);
+    assert_non_null(at);
+    write_at(f, at - file, long_key(NAMED, pair).data, 17);
+    assert_int_equal(munmap(file, (size_t)size_of(f)), 0);
+    assert_int_equal(close(fd), 0);
+
+    struct slice keys[N_DELETED], value;
+    for (uint32_t i = 0; i < N_DELETED; i++) {
+        keys[i] = long_key(FIRST + 2 * i, bytes[i]);
+    }
+    const struct backend_ops *ops = f->b->ops;
+    struct backend_read *r = NULL;
+    assert_int_equal(ops->begin(f->b, &f->ec), OK);
+    assert_int_equal(ops->del_records(f->b, keys, N_DELETED, &f->ec), OK);
+    assert_int_equal(ops->commit(f->b, &f->ec), OK);
+    assert_int_equal(ops->read_begin(f->b, &r, &f->ec), OK);
+    assert_int_equal(ops->get(r, BUCKET_KEY, long_key(NAMED, bytes[0]), &value), OK);
+    assert_true(slice_eq(value, value_for(&m, NAMED, pair)));
+    ops->read_end(&r);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -743,6 +775,7 @@ int main(void)
         TEST(a_search_in_scattered_free_pages_is_counted_until_a_defragmentation),
         TEST(packing_keeps_every_other_record_also_during_a_defragmentation),
         TEST(packing_leaves_fewer_pages_than_single_deletions),
+        TEST(packing_a_damaged_key_keeps_the_record_that_it_names),
         TEST(too_many_reads_are_refused),
         TEST(keys_have_a_bound),
         TEST(a_full_disk_is_said_to_be_full),
