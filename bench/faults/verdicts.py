@@ -8,7 +8,8 @@ import math
 from collections.abc import Callable
 
 NO_ANSWER = "no answer:"  # begins the error of a probe that met a closed or silent port
-LIVENESS = ("/livez", "/health?serializable=true", "gRPC health")
+LOCAL_READ = "/health?serializable=true"
+LIVENESS = ("/livez", LOCAL_READ, "gRPC health")
 GATES = ("/readyz", "/health", "Status", "etcdctl endpoint health", "pintlectl endpoint health")
 RESCUE = ("Snapshot", "pintlectl snapshot save", "pintlectl endpoint status", "JSON Status")
 PROBE_S = 2  # the timeout of a probe; a tick is a second
@@ -94,8 +95,15 @@ def place_of(sample: Sample) -> tuple[str, str, str]:
 
 
 def false_deaths(one: Round) -> list[Sample]:
-    """The failed liveness probes of processes that have answered one before."""
+    """The failed liveness probes of processes that have answered one before.
+
+    LOCAL_READ counts only once the process has passed it. Until a restarted member has rejoined, it
+    has to fail there, or a balancer would send it clients. etcd's port is silent for that time.
+    """
     probes = [sample for sample in one.samples if sample.signal in LIVENESS and sample.process]
+    passes = [sample for sample in probes if sample.signal == LOCAL_READ and not sample.error]
+    probes = [sample for sample in probes if sample.signal != LOCAL_READ or any(
+        each.process == sample.process and each.tick <= sample.tick for each in passes)]
     reached = {sample.process: sample.tick
                for sample in sorted(probes, key=lambda sample: -sample.tick)
                if not sample.error.startswith(NO_ANSWER)}

@@ -156,6 +156,12 @@ class SecondRule(unittest.TestCase):
         ours = probes("/livez", "+-..+", processes="10222")
         self.assertEqual(verdicts.wrong_signals(ours, probes("/livez", "+++++")), [])
 
+    def test_a_local_read_may_fail_only_until_it_has_passed(self):
+        signal = "/health?serializable=true"
+        for outcomes, wrong in ("--++", []), ("-+-+", [f"{signal} fails at m1"]):
+            ours = together(probes("/livez", "++++"), probes(signal, outcomes))
+            self.assertEqual(verdicts.wrong_signals(ours, probes(signal, "++++")), wrong)
+
     def test_only_a_silent_port_of_etcd_excuses_liveness(self):
         def wrong(grpc_health):
             theirs = together(probes("/livez", "+.."), probes("/health?serializable=true", "+.."),
