@@ -7,6 +7,7 @@
 
 #include "base/broker.h"
 #include "base/container.h"
+#include "base/local_address.h"
 #include "base/process.h"
 #include "cluster/failover/act/failover_pass.h"
 #include "cluster/host/act/child_watch.h"
@@ -92,6 +93,13 @@ SIMULATE(socket, int, int family, int type, int protocol)
 SIMULATE(host_address, const char *, struct arena *a, bool ipv6)
 {
     return ipv6 ? "::1" : sim.process->host->address;
+}
+
+/* A simulated host has no address to offer besides that of host_address. */
+SIMULATE(local_address_list, const struct local_address *, struct arena *a)
+{
+    (void)a;
+    return NULL;
 }
 
 SIMULATE(host_address_after, const char *, struct arena *a, const char *address)
