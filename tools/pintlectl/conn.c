@@ -275,7 +275,8 @@ void conn_explain_timeout(struct conn *c, struct failure *timeout)
     if (cause != NULL || timeout->code == CLIENT_CODE_DEADLINE) { /* else no flag would help */
         advice_for_timeout(text, cause != NULL);
     }
-    if (timeout->cause[0] == '\0') {
+    /* A retry may have dialed with only a moment left, so a member's fault beats the dialer's cause. */
+    if (timeout->cause[0] == '\0' || (client != NULL && cause != NULL)) {
         (void)snprintf(timeout->cause, sizeof(timeout->cause), "%s", text);
     }
     free(text);
