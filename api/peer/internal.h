@@ -176,7 +176,7 @@ void report_close(struct peer *p);
 void report_dial(struct peer *p, const char *error); /* NULL: the peer has accepted a stream */
 void report_snapshot(struct peer *p, uint64_t sent_bytes, uint64_t size_bytes);
 void report_snapshot_end(struct peer *p);
-void report_snapshot_error(struct peer *p, const char *error); /* NULL: the last one no longer counts */
+void report_snapshot_error(struct peer *p, const char *error); /* NULL clears the reported error */
 
 /* --- removal.c --- */
 /* Name this member's history in the answer to a removed member. */

@@ -87,8 +87,9 @@ void conn_try_another(struct conn *c);
 enum retry_step conn_retry(struct conn *c, struct retry *r, const struct failure *f,
                            deadline_ns deadline);
 /* If the options ask for it, take up to a second to learn from the member why a call has timed
- * out. That is logged, and becomes the cause in `timeout` unless it has one. It happens at most
- * once. Calls and logins do this by themselves. */
+ * out. That is logged, and becomes the cause in `timeout`. An earlier cause stays unless a member
+ * was reached and is at fault. It happens at most once.
+ * Calls and logins do this by themselves. */
 void conn_explain_timeout(struct conn *c, struct failure *timeout);
 /* For a caller that has to react to a timeout at once. */
 void conn_skip_explanations(struct conn *c);

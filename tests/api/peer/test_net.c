@@ -161,7 +161,7 @@ int uv_poll_stop(uv_poll_t *handle)
     return real(handle);
 }
 
-/* Fills the listener's queue, after which the kernel ignores whoever else dials it. */
+/* Fills the listener's queue, after which the kernel ignores further connections. */
 static int fill_queue(int listener)
 {
     struct sockaddr_in address;

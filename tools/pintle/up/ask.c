@@ -12,7 +12,6 @@
 #include "api/proto/insight.pb-c.h"
 #include "base/clock.h"
 #include "base/linked.h"
-#include "base/local_address.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 #include "base/thread.h"
@@ -353,7 +352,7 @@ const char *ask_explain_own_address(struct host *h, const char *const *urls)
     STRINGS_EACH (url, urls) {
         address = str_of_slice(h->arena, url_split(slice_str(*url)).host.name);
         const char *port = str_of_slice(h->arena, url_split(slice_str(*url)).host.port);
-        if (local_address_is_missing(address) || own_address_bind_error(address, port) != 0) {
+        if (own_address_bind_error(address, port) != 0) {
             return NULL;
         }
     }

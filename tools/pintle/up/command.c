@@ -134,9 +134,9 @@ void up_command_run(int argc, char **argv)
             (void)setvbuf(stdout, NULL, _IOLBF, 0);
             (void)umask(077);
             parse(&h, &commands[i], argc, argv);
+            /* `invite --new` runs on any computer, and reads none of its files. */
             if (commands[i].run != up_invite_run || !flag(&h.flags, OPT_NEW)->changed) {
-                host_open(
-                    &h); /* `invite --new` runs on any computer, and reads none of its files */
+                host_open(&h);
             }
             commands[i].run(&h);
             host_finish(&h);

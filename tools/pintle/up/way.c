@@ -7,7 +7,6 @@
 
 #include "base/clock.h"
 #include "base/files.h"
-#include "base/ip.h"
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "base/url.h"
@@ -81,25 +80,6 @@ void way_check_out(struct host *h, const char *const *urls, struct target target
 
 /* --- from the members to this host --- */
 
-/* Listens where the member will. Returns false if that cannot be done, as when the operator's
- * overrides name several URLs. As in the server, a wildcard address stands for both families. */
-static bool listen_as_member(struct host *h, struct pollfd sockets[2])
-{
-    const char *url = host_setting(h, OPT_LISTEN_PEER_URLS);
-    if (strchr(url, ',') != NULL) {
-        return false;
-    }
-    const struct url parts = url_split(slice_str(url));
-    const char *port = str_of_slice(h->arena, parts.host.port);
-    struct ip ip;
-    if (ip_parse(parts.host.name, &ip) && ip_is_unspecified(&ip)) {
-        sockets[1].fd = own_address_listen(str_printf(h->arena, "https://[::]:%s", port));
-        url = str_printf(h->arena, "https://0.0.0.0:%s", port);
-    }
-    sockets[0].fd = own_address_listen(url);
-    return sockets[0].fd >= 0 || sockets[1].fd >= 0;
-}
-
 static _Noreturn void refuse_unreached(struct host *h, const struct target *target,
                                        const struct known_member *self)
 {
@@ -123,19 +103,20 @@ static _Noreturn void refuse_unreached(struct host *h, const struct target *targ
 /* Every member, also of etcd and of release 0.7, keeps dialing each member that it lists. */
 void way_check_in(struct host *h, const char *const *urls, const struct known_member *self)
 {
-    struct pollfd sockets[2] = {{.fd = -1, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
-    bool listens = listen_as_member(h, sockets);
+    /* The check is skipped if the operator's overrides name several URLs, or listening fails. */
+    const char *url = host_setting(h, OPT_LISTEN_PEER_URLS);
+    struct pollfd port = {.fd = strchr(url, ',') == NULL ? own_address_listen(url) : -1,
+                          .events = POLLIN};
     uint64_t end_ms = ask_deadline_ms(h);
-    for (unsigned n_rounds = 1; listens && poll(sockets, 2, ROUND_MS) <= 0; n_rounds++) {
+    for (unsigned n_rounds = 1; port.fd >= 0 && poll(&port, 1, ROUND_MS) <= 0; n_rounds++) {
         /* A host that is cut off altogether fails here, and its peer port is not blamed. */
         const struct target target = ask_target(h, urls);
         if (n_rounds >= ROUNDS_MIN && clock_now_ms(clock_real()) >= end_ms &&
-            poll(sockets, 2, ROUND_MS) <= 0) {
+            poll(&port, 1, ROUND_MS) <= 0) {
             refuse_unreached(h, &target, self);
         }
     }
-    file_close(sockets[0].fd);
-    file_close(sockets[1].fd);
+    file_close(port.fd);
 }
 
 /* --- after a failure --- */
