@@ -197,8 +197,23 @@ static bool begin_read(struct raft *r, struct raft_read read)
     return true;
 }
 
+static void answer_confirmed(struct raft *r)
+{
+    while (r->reads.n > 0 &&
+           is_confirmed(r, r->confirmed_reads + 1, r->reads.v[r->reads.head].confirming_asker)) {
+        struct raft_read read = pop(&r->reads);
+        r->confirmed_reads++;
+        respond(r, read.from, read.index, read.context);
+        buf_unref(&read.context);
+    }
+}
+
 enum err raft_lead_read(struct raft *r, const struct raft_message *m)
 {
+    /* A leader that has become the sole voter gets no answers, which would empty a full queue. */
+    if (r->pending_reads.n + r->reads.n >= RAFT_READS_MAX) {
+        answer_confirmed(r);
+    }
     if (r->pending_reads.n + r->reads.n >= RAFT_READS_MAX) {
         RARE("too many reads wait at the leader");
         return ERR_BUSY;
@@ -244,13 +259,7 @@ void raft_confirm_reads(struct raft *r, struct raft_progress *p, uint64_t positi
         p->read_ack = position;
         p->read_helped = position > r->confirmed_reads ? position : p->read_helped;
     }
-    while (r->reads.n > 0 &&
-           is_confirmed(r, r->confirmed_reads + 1, r->reads.v[r->reads.head].confirming_asker)) {
-        struct raft_read read = pop(&r->reads);
-        r->confirmed_reads++;
-        respond(r, read.from, read.index, read.context);
-        buf_unref(&read.context);
-    }
+    answer_confirmed(r);
 }
 
 bool raft_defers_heartbeats(const struct raft *r)
