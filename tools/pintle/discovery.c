@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/client/client.h"
+#include "api/client/login.h"
 #include "api/proto/rpc.pb-c.h"
 #include "base/mem.h"
 #include "tools/pintle/cluster.h"
@@ -19,7 +19,6 @@
 #define BACKOFF_DOUBLINGS_MAX 8u
 #define WATCH_TURN_MS 60000u /* looked at the connection anew so often */
 
-#define CODE_FAILED_PRECONDITION 9u
 
 struct discovery {
     struct logger *log;
@@ -62,25 +61,7 @@ static enum err authenticate(struct discovery *d, struct err_ctx *ec)
     if (d->user == NULL || d->password == NULL) {
         return OK;
     }
-    Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
-    q.name = d->user;
-    q.password = d->password;
-    struct bytes request = {0};
-    struct bytes reply = {0};
-    struct client_status status = {0};
-    pack(&q.base, &request);
-    enum err e = client_call(d->client, "/etcdserverpb.Auth/Authenticate", bytes_slice(&request), d->request_ms, &status, &reply);
-    if (e == OK && status.code == CLIENT_CODE_OK) {
-        Etcdserverpb__AuthenticateResponse *a = etcdserverpb__authenticate_response__unpack(NULL, reply.len, reply.data);
-        e = a != NULL ? client_metadata(d->client, "token", a->token) : err_set(ec, ERR_CORRUPT, "malformed answer");
-        etcdserverpb__authenticate_response__free_unpacked(a, NULL);
-    } else if (e == OK && status.code != CODE_FAILED_PRECONDITION) {
-        e = err_set(ec, status.local ? ERR_IO : ERR_AUTH_FAILED, "%s", status.text);
-    }
-    explicit_bzero(request.data, request.len);
-    bytes_deinit(&request);
-    bytes_deinit(&reply);
-    return e;
+    return client_log_in(d->client, d->user, d->password, d->request_ms, ec);
 }
 
 static enum err connect_to(struct discovery *d, struct err_ctx *ec)

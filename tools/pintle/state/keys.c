@@ -43,7 +43,19 @@ static struct authority create_authority(struct arena *a, const char *purpose)
 
 struct authorities keys_create(struct arena *a)
 {
-    return (struct authorities){create_authority(a, "client"), create_authority(a, "peer"), NULL};
+    return (struct authorities){create_authority(a, "client"), create_authority(a, "peer"), NULL,
+                                NULL};
+}
+
+struct authorities keys_of_operator(const char *name)
+{
+    const struct authority none = {"", "", "", ""};
+    return (struct authorities){none, none, NULL, name};
+}
+
+bool keys_are_operators(const struct authorities *cas)
+{
+    return cas->name != NULL;
 }
 
 static bool is_whole(const struct authority *ca)
@@ -64,6 +76,13 @@ static bool is_whole(const struct authority *ca)
 
 enum err keys_check(const struct authorities *cas, struct err_ctx *ec)
 {
+    if (keys_are_operators(cas)) { /* the name becomes a part of the names of files and roles */
+        size_t len = strspn(cas->name, "abcdefghijklmnopqrstuvwxyz0123456789-");
+        return str_starts(cas->name, KEYS_OPERATOR_PREFIX) && cas->name[len] == '\0' &&
+                       len < NAME_BYTES
+                   ? OK
+                   : err_set(ec, ERR_INVALID, "the cluster's name is damaged");
+    }
     return is_whole(&cas->client) && is_whole(&cas->peer)
                ? OK
                : err_set(ec, ERR_INVALID, "a CA or its key is missing or damaged");
@@ -76,7 +95,7 @@ static const char *fingerprint_of(struct arena *a, const char *certificate)
 
 const char *keys_fingerprint(struct arena *a, const struct authorities *cas)
 {
-    return fingerprint_of(a, cas->client.certificate);
+    return keys_are_operators(cas) ? cas->name : fingerprint_of(a, cas->client.certificate);
 }
 
 const char *keys_old_fingerprint(struct arena *a, const struct authorities *cas)
@@ -104,7 +123,7 @@ struct authorities keys_replace(struct arena *a, const struct authorities *cas)
     const struct authorities next = keys_create(a);
     return (struct authorities){
         follow(a, &cas->client, next.client), follow(a, &cas->peer, next.peer),
-        host_record_append(a, cas->former, STRINGS(keys_fingerprint(a, cas)))};
+        host_record_append(a, cas->former, STRINGS(keys_fingerprint(a, cas))), NULL};
 }
 
 void keys_drop_old(struct authorities *cas)

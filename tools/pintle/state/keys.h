@@ -16,7 +16,13 @@
 #define KEYS_MEMBER_DAYS 365 /* a member renews its own when a third of that is left */
 #define KEYS_OLD_CLIENT_GAUGE "pintle_old_ca_client_info"
 
+#define KEYS_OPERATOR_PREFIX "operator-" /* begins the name of a cluster without CAs */
+
 struct authorities keys_create(struct arena *a);
+/* For a cluster that has the operator's certificates, or none. Nothing can be issued with the
+ * result, but it can be checked and compared, and its fingerprint is `name`. */
+struct authorities keys_of_operator(const char *name);
+bool keys_are_operators(const struct authorities *cas);
 /* ERR_INVALID unless both CAs are whole. The functions below expect that. */
 MUST_CHECK enum err keys_check(const struct authorities *cas, struct err_ctx *ec);
 /* The fingerprint of the client CA. It identifies the peer CA too, because the two are always

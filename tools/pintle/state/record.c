@@ -16,7 +16,7 @@
 #define JOINT_BYTES_MAX 32u             /* of what stands for a line end in a joined invitation */
 #define REVISION_MAX (INT64_C(1) << 62) /* leaves room for a restore to raise the revision */
 
-enum field_kind { FIELD_ID, FIELD_LIST, FIELD_PEM };
+enum field_kind { FIELD_ID, FIELD_TEXT, FIELD_LIST, FIELD_PEM };
 
 #define AT(member) offsetof(struct host_record, member)
 static const struct field {
@@ -25,6 +25,7 @@ static const struct field {
     size_t offset;
 } fields[] = {
     {"cluster", FIELD_ID, AT(cluster_id)},
+    {"cluster-name", FIELD_TEXT, AT(cas.name)},
     {"self", FIELD_ID, AT(member_id)},
     {"history", FIELD_LIST, AT(histories)},
     {"left", FIELD_LIST, AT(left)},
@@ -73,6 +74,9 @@ static bool read_field(struct reader *r, size_t i, const char *value)
     switch (fields[i].kind) {
     case FIELD_ID:
         return read_id(value, place);
+    case FIELD_TEXT:
+        *(const char **)place = value;
+        return true;
     case FIELD_LIST:
         if (r->n_items[i] == RECORD_LIST_MAX) {
             return false;
@@ -278,6 +282,8 @@ static void print_field(struct arena *a, struct bytes *out, const struct field *
         }
     } else if (f->kind == FIELD_ID && *(const uint64_t *)place != 0) {
         bytes_printf(out, "%s %" PRIx64 "\n", f->word, *(const uint64_t *)place);
+    } else if (f->kind == FIELD_TEXT && *(const char *const *)place != NULL) {
+        bytes_printf(out, "%s %s\n", f->word, *(const char *const *)place);
     } else if (f->kind == FIELD_PEM && (*(const char *const *)place)[0] != '\0') {
         bytes_printf(out, "%s %s\n", f->word,
                      str_base64(a, slice_str(*(const char *const *)place), BASE64_PADDED));
@@ -293,8 +299,11 @@ const char *host_record_text(struct arena *a, const struct host_record *record)
 {
     struct bytes out = {0};
     bytes_add_str(&out,
-                  "# This holds the private keys of a Pintle cluster's CAs. Whoever has it is "
-                  "root there.\n" FIRST_WORD " " VERSION "\n");
+                  record->cas.name != NULL
+                      ? "# This describes a Pintle cluster. It holds no keys of its CAs.\n"
+                      : "# This holds the private keys of a Pintle cluster's CAs. Whoever has "
+                        "it is root there.\n");
+    bytes_add_str(&out, FIRST_WORD " " VERSION "\n");
     if (record->phase != PHASE_NONE) {
         bytes_printf(&out, "phase %s\n", phases[record->phase]);
     }

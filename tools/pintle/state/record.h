@@ -76,6 +76,9 @@ struct authority {
 struct authorities {
     struct authority client, peer;
     const char *const *former; /* fingerprints of the client CAs that these have replaced */
+    /* If this is not NULL, there are no CAs above: the cluster has the operator's certificates, or
+     * none. The name then tells it from other clusters, as a fingerprint would. */
+    const char *name;
 };
 
 /* Lists end with NULL, and may be NULL. */

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "api/client/detour.h"
+#include "api/client/login.h"
 #include "api/client/metrics_page.h"
 #include "api/proto/insight.pb-c.h"
 #include "base/clock.h"
@@ -30,10 +31,11 @@
 #define EXPIRED " expired" /* is in the error, whichever side has refused a certificate's dates */
 
 /* Makes one call on a new connection. It uses no arena, so it may run on any thread. ERR_PERM means
- * that one side has refused the other's certificate. */
-static enum err call(const struct client_tls *tls, const char *url, const char *path,
-                     struct slice request, uint32_t timeout_ms, struct bytes *reply,
-                     struct err_ctx *ec)
+ * that one side has refused the other's certificate. A login needs a quorum, so it is made only for
+ * a call that was refused without it. */
+static enum err call(const struct client_tls *tls, const struct admin *admin, const char *url,
+                     const char *path, struct slice request, uint32_t timeout_ms,
+                     struct bytes *reply, struct err_ctx *ec)
 {
     struct client *client = NULL;
     struct client_status status;
@@ -41,6 +43,14 @@ static enum err call(const struct client_tls *tls, const char *url, const char *
     enum err e = client_connect_ready(url, &options, CONNECT_MS, &client, ec);
     if (e == OK) {
         e = client_call(client, path, request, timeout_ms, &status, reply);
+        if (e == OK && admin->password != NULL && client_needs_login(&status)) {
+            if (client_log_in(client, str_or(admin->user, ""), admin->password, CALL_MS, ec) !=
+                OK) {
+                client_close(&client);
+                return ERR_IO;
+            }
+            e = client_call(client, path, request, timeout_ms, &status, reply);
+        }
         if (e != OK || status.code != CLIENT_CODE_OK) {
             e = err_set(ec, ERR_IO, "%s", e != OK ? err_text(e) : status.text);
         }
@@ -83,7 +93,7 @@ enum err ask_call(struct host *h, const char *url, const char *method,
     }
     const char *package = str_starts(method, "Insight/") ? "pintlepb" : "etcdserverpb";
     struct bytes bytes = {0};
-    enum err e = call(&h->tls, url, str_printf(h->arena, "/%s.%s", package, method),
+    enum err e = call(&h->tls, &h->admin, url, str_printf(h->arena, "/%s.%s", package, method),
                       slice_of(packed, len), CALL_MS, &bytes, &h->ec);
     if (e == OK && type != NULL) {
         void *message = unpack(h, type, &bytes);
@@ -98,6 +108,7 @@ enum err ask_call(struct host *h, const char *url, const char *method,
 
 struct question {
     const struct client_tls *tls;
+    const struct admin *admin;
     const char *url;
     pthread_t thread;
     bool listens;
@@ -109,8 +120,8 @@ struct question {
 static void *ask_status(void *arg)
 {
     struct question *q = arg;
-    q->result = call(q->tls, q->url, "/etcdserverpb.Maintenance/Status", slice_str(""), STATUS_MS,
-                     &q->reply, &q->why);
+    q->result = call(q->tls, q->admin, q->url, "/etcdserverpb.Maintenance/Status", slice_str(""),
+                     STATUS_MS, &q->reply, &q->why);
     return NULL;
 }
 
@@ -148,7 +159,7 @@ static struct question *run_each(struct host *h, const struct client_tls *tls,
     size_t n = string_list_count(urls);
     struct question *all = xarena_calloc(h->arena, n + 1, sizeof(*all));
     for (size_t i = 0; i < n; i++) {
-        all[i] = (struct question){.tls = tls, .url = urls[i]};
+        all[i] = (struct question){.tls = tls, .admin = &h->admin, .url = urls[i]};
         thread_start(&all[i].thread, "ask", ask, &all[i]);
     }
     for (size_t i = 0; i < n; i++) {
@@ -243,18 +254,20 @@ static enum err describe(struct host *h, const struct answer *voter, struct targ
                  &etcdserverpb__member_list_response__descriptor, &list) != OK ||
         ask_call(h, voter->url, "Auth/RoleList", NULL,
                  &etcdserverpb__auth_role_list_response__descriptor, &roles) != OK ||
-        ask_call(h, voter->url, "Insight/Timeline", NULL, &pintlepb__timeline_response__descriptor,
-                 &timeline) != OK) {
+        (ask_call(h, voter->url, "Insight/Timeline", NULL, &pintlepb__timeline_response__descriptor,
+                  &timeline) != OK &&
+         !str_starts(h->ec.text, "unknown service"))) { /* etcd names no history */
         return ERR_IO;
     }
     const char **names = xarena_calloc(h->arena, roles->n_roles + 1, sizeof(*names));
     for (size_t i = 0; i < roles->n_roles; i++) {
         names[i] = roles->roles[i];
     }
+    uint64_t history = timeline != NULL ? timeline->history : voter->status->header->cluster_id;
     *out = (struct target){.url = voter->url,
                            .cluster_id = voter->status->header->cluster_id,
                            .leader_id = voter->status->leader,
-                           .history = host_record_history(h->arena, timeline->history),
+                           .history = host_record_history(h->arena, history),
                            .restored_from = notes_of(h->arena, names, NOTE_RESTORED_FROM),
                            .given_up = given_up_of(h->arena, names),
                            .roles = names};

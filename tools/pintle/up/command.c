@@ -15,7 +15,7 @@ static const struct command {
     const char *name, *use, *text;
     void (*run)(struct host *h);
     size_t n_arguments_max;
-    const struct flag *tables[6];
+    const struct flag *tables[8];
 } commands[] = {
     {"up",
      "[flags]",
@@ -30,7 +30,7 @@ static const struct command {
      "  ssh a sudo pintle invite | sudo pintle up --join -\n",
      up_run,
      0,
-     {up_own_flags, up_member_flags, up_shared_flags, up_place_flags}},
+     {up_own_flags, up_member_flags, up_shared_flags, up_admin_flags, up_place_flags}},
     {"invite",
      "[flags]",
      "Prints an invitation for other hosts. It holds the keys of the CAs, so whoever has it is\n"
@@ -57,7 +57,8 @@ static const struct command {
      "  pintle restore backup.db --copy --data-dir /tmp/rehearsal --apply\n",
      up_restore_run,
      1,
-     {up_restore_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
+     {up_restore_flags, up_recover_flags, up_member_flags, up_shared_flags, up_admin_flags,
+      up_place_flags}},
     {"recover",
      "[flags]",
      "Makes this host the only member of a new cluster, from its own store, after a majority is\n"
@@ -68,7 +69,8 @@ static const struct command {
      "  sudo pintle recover --gone b,c\n",
      up_recover_run,
      0,
-     {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
+     {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_admin_flags,
+      up_place_flags}},
 };
 
 /* It looks at the words themselves, so that a command line which the parser refuses is answered in

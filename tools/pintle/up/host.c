@@ -128,6 +128,12 @@ bool host_has_keys(const struct host *h)
     return h->record.phase != PHASE_NONE && h->record.phase != PHASE_REMOVED;
 }
 
+bool host_has_operators_tls(const struct host *h)
+{
+    bool has_chosen = h->cas.client.certificate != NULL;
+    return keys_are_operators(has_chosen ? &h->cas : &h->record.cas);
+}
+
 void host_open(struct host *h)
 {
     find_places(h);
@@ -300,6 +306,14 @@ void host_use_cas(struct host *h, struct authorities cas)
 {
     const char *detour = h->tls.detour;
     h->cas = cas;
+    if (keys_are_operators(&cas)) {
+        host_choose_admin(h);
+        return;
+    }
+    const struct admin given = host_given_admin(h);
+    if (given.tls.ca_file != NULL || given.tls.cert_file != NULL || given.user != NULL) {
+        host_fail(h, "this cluster has CAs of its own, so it takes no --cacert, --cert or --user");
+    }
     host_check(h, keys_issue_root(h->arena, &cas, &h->tls, &h->ec));
     h->tls.detour = detour;
 }
@@ -373,6 +387,7 @@ void host_write_state(struct host *h)
         host_check(h, replace_file(copy, slice_str(host_record_text(a, &old)), 0600, &h->ec));
     }
     h->has_written = true;
+    host_write_admin(h);
     host_write_settings(h);
     host_check(h, host_record_save(a, h->state_dir, &h->record, &h->ec));
 }

@@ -15,6 +15,7 @@
 
 #include "api/client/client.h"
 #include "recovery/migrate/swap.h"
+#include "tools/pintle/state/admin.h"
 #include "tools/pintle/state/shared.h"
 #include "tools/pintle/up/decide.h"
 #include "tools/pintle/up/flags.def"
@@ -58,8 +59,10 @@ struct host {
 
     /* The CAs that the command uses, and that host_write_state will write. */
     struct authorities cas;
-    struct client_tls tls;      /* a certificate for the user root, issued by `cas` */
+    struct client_tls tls;      /* for the user root, issued by `cas`; or that of `admin` */
     struct client_tls peer_tls; /* one for the peer ports, once ask_peer_ports has needed it */
+    struct admin admin;         /* empty, unless the certificates are the operator's */
+    const char *typed_password; /* the answer to the prompt, which comes only once */
 
     struct member_swap swap; /* holds the lock on the data directory after host_stop */
     bool has_stopped_service;
@@ -91,6 +94,8 @@ void host_check(struct host *h, enum err e);
 const char *host_full_path(struct host *h, const char *path);
 /* Whether the record has the keys of CAs. A removed host has erased them. */
 bool host_has_keys(const struct host *h);
+/* Whether the member's certificates, if it has any, are the operator's files. */
+bool host_has_operators_tls(const struct host *h);
 /* Find the paths from the flags, and read the record and the settings. It changes no file. */
 void host_open(struct host *h);
 /* Lock the state directory, so that no other command works on this host until this process ends or
@@ -113,6 +118,16 @@ void host_write_state(struct host *h);
 void host_write_settings(struct host *h);
 /* Make h->swap.next the member's files. The old ones are kept, and their place is printed. */
 void host_commit_data(struct host *h, const struct local_data *old);
+
+/* --- credentials.c --- */
+
+/* The credentials in the command's flags. */
+struct admin host_given_admin(struct host *h);
+/* Set h->admin and h->tls. Each part comes from the flags, or else from the stored credentials, or
+ * else from what h->admin has already, or else from the TLS files in h->settings. */
+void host_choose_admin(struct host *h);
+/* Store h->admin, if the certificates are the operator's. The member may be running. */
+void host_write_admin(struct host *h);
 
 /* --- script.c --- */
 

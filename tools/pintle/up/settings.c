@@ -181,10 +181,17 @@ static void choose_url(struct host *h, const struct flag_key *port_flag,
     if (port < 1 || port > UINT16_MAX) {
         host_fail(h, "--%s takes a number from 1 to 65535", port_flag->name);
     }
+    bool is_kept = host_has_operators_tls(h) && setting_in(h->settings, advertised->name) != NULL;
+    /* An adopted member may have several URLs, which stay until a flag says otherwise. */
+    if (is_kept && !flag(&h->flags, port_flag)->changed && !flag(&h->flags, OPT_ADDRESS)->changed &&
+        !flag(&h->flags, OPT_LISTEN_ADDRESS)->changed) {
+        return;
+    }
+    const char *scheme = is_kept && str_starts(host_url(h, advertised), "http:") ? "http" : "https";
     set(h, advertised->name,
-        str_printf(h->arena, "https://%s", str_host_port(h->arena, addresses[0], port)));
+        str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[0], port)));
     set(h, listening->name,
-        str_printf(h->arena, "https://%s", str_host_port(h->arena, addresses[1], port)));
+        str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[1], port)));
 }
 
 static void choose_urls(struct host *h, const char *found)
@@ -220,7 +227,8 @@ static void set_fixed(struct host *h)
         {OPT_PEER_CLIENT_CERT_AUTH, .value = "true"},
         {OPT_PEER_SKIP_CLIENT_SAN_VERIFICATION, .value = "true"},
     };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    const size_t n_without_cas = 3;
+    for (size_t i = 0; i < (host_has_operators_tls(h) ? n_without_cas : ARRAY_LEN(rows)); i++) {
         set(h, rows[i].key->name,
             rows[i].file != NULL ? path_join(h->arena, h->state_dir, rows[i].file) : rows[i].value);
     }

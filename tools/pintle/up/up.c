@@ -140,6 +140,7 @@ static void start(struct host *h, const char *voter_url)
             break;
         }
     }
+    host_write_admin(h);
     if (host_has_changes(h)) {
         host_stop(h);
         h->record.phase = h->record.phase == PHASE_FOUNDING ? PHASE_ADDED : h->record.phase;
