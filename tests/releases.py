@@ -2,8 +2,10 @@
 
 As a script, it prints the last release's number and commit.
 """
+import os
 import re
 import subprocess
+import tempfile
 import unittest
 from pathlib import Path
 from typing import NamedTuple
@@ -37,6 +39,23 @@ def program(name: str) -> str:
         raise unittest.SkipTest(f"this clone lacks the commit of release {LAST.number}")
     built.check_returncode()
     return f"{ROOT}/build/released/{LAST.number}/{name}"
+
+
+def packages() -> str:
+    """The folder with the last release's own packages of the store, unoptimized. The first call
+    builds them."""
+    folder = ROOT / "build/released" / LAST.number / "packages"
+    if not list(folder.glob("pintle_*.deb")):
+        with tempfile.TemporaryDirectory() as work:
+            subprocess.run([f"{ROOT}/tools/quiet", "sh", "-ec", f"""
+                git -C "$0" archive {LAST.commit} | tar -x
+                cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_C_FLAGS='-O0 -w -pipe' \\
+                  -DCMAKE_C_COMPILER_LAUNCHER="$(command -v ccache)" -DPINTLE_TESTS=OFF -DMKDOCS=
+                cmake --build build --target pintle pintlectl pintleutl pintle-bench
+                cpack --config build/CPackConfig.cmake -D 'CPACK_COMPONENTS_ALL=server;client'
+                install -D -m 644 -t "$1" *.deb""", ROOT, folder], cwd=work, check=True,
+                           env=os.environ | {"CCACHE_BASEDIR": work, "CCACHE_DEPEND": "1"})
+    return str(folder)
 
 
 if __name__ == "__main__":
