@@ -32,6 +32,7 @@ class SystemdHost(contextlib.ExitStack):
     def __init__(self, programs):
         super().__init__()
         self.programs, self.folder, self.root, self.init = programs, None, None, None
+        self.powered = contextlib.ExitStack()
 
     def boot(self):
         if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--mount", "true"]).returncode:
@@ -42,23 +43,35 @@ class SystemdHost(contextlib.ExitStack):
             tempfile.TemporaryDirectory(prefix="pintle-units-")))
         self.root = self.folder / "root"
         self.install()
+        self.callback(self.power_off)
+        self.power_on()
+        return self
+
+    def power_on(self):
+        self.start_systemd("--bind-ro=/usr", "--private-network", "systemd.unit=basic.target")
+        self.sh(f"ip link add lan type veth; ip address add {ADDRESS}/24 dev lan; "
+                "ip link set lan up; ip link set veth0 up; ip route add default dev lan")
+
+    def start_systemd(self, *arguments, mounts=""):
+        """`arguments` are further ones for nspawn. `mounts` is a script that runs before it."""
         # nspawn has a filter of its own, which would hide that of a unit, so it allows every call.
         nspawn = Process(
             [*self.enter_cgroups(), "unshare", "--mount", "sh", "-ec",
-             'mount -t tmpfs run /run; exec "$@"', "-", "systemd-nspawn", "--boot",
-             f"--directory={self.root}", "--bind-ro=/usr", f"--bind={self.folder}/local:/usr/local",
-             "--system-call-filter=@known", "--private-network", "--machine=a", "--register=no",
-             "--keep-unit", "--console=pipe", "--link-journal=no", "--resolv-conf=off",
-             "--timezone=off", "systemd.unit=basic.target"], self.folder / "boot.log")
-        self.callback(nspawn.kill)
+             f'mount -t tmpfs run /run\n{mounts}\nexec "$@"', "-", "systemd-nspawn", "--boot",
+             f"--directory={self.folder}/root", f"--bind={self.folder}/local:/usr/local",
+             "--system-call-filter=@known", "--machine=a", "--register=no", "--keep-unit",
+             "--console=pipe", "--link-journal=no", "--resolv-conf=off", "--timezone=off",
+             *arguments], self.folder / "boot.log")
+        self.powered.callback(nspawn.kill)
         self.init = nspawn.wait_until(lambda: subprocess.run(
             ["pgrep", "--exact", f"--parent={nspawn.pid}", "systemd"], capture_output=True,
             text=True).stdout.strip())
-        self.callback(os.kill, int(self.init), signal.SIGKILL)
+        self.powered.callback(os.kill, int(self.init), signal.SIGKILL)
         self.wait("systemctl is-active basic.target")
-        self.sh(f"ip link add lan type veth; ip address add {ADDRESS}/24 dev lan; "
-                "ip link set lan up; ip link set veth0 up; ip route add default dev lan")
-        return self
+
+    def power_off(self):
+        """Kills all that runs on it, and returns when nothing is left."""
+        self.powered.close()
 
     def allow_node(self):
         """A node makes cgroups, but nspawn mounts the host's own ones of version 1 read-only."""
@@ -75,9 +88,16 @@ class SystemdHost(contextlib.ExitStack):
             self.write(path, text)
         shutil.copy("/etc/os-release", self.root / "etc")
         shutil.copytree("/etc/alternatives", self.root / "etc/alternatives", symlinks=True)
-        for name in self.programs:
+        if self.programs:
+            self.copy_programs(self.programs)
+
+    def copy_programs(self, names):
+        """As an upgrade does, it replaces the files, and leaves running programs as they are."""
+        local = self.folder / "local"
+        for name in names:
+            (local / "bin" / name).unlink(missing_ok=True)
             shutil.copy(f"{BINARY_DIR}/bin/{name}", local / "bin")
-        shutil.copytree(UNITS, local / "lib/systemd/system")
+        shutil.copytree(UNITS, local / "lib/systemd/system", dirs_exist_ok=True)
         self.write("etc/sysusers.d/pintle.conf",
                    "".join(path.read_text() for path in UNITS.glob("*.sysusers")))
 
@@ -90,7 +110,7 @@ class SystemdHost(contextlib.ExitStack):
         for parent in cgroup.of_systemd() + cgroup.of_controllers():
             own = f"{parent}/{self.folder.name}"
             os.mkdir(own)
-            self.callback(wait_for, lambda own=own: remove_cgroup(own), despite=OSError)
+            self.powered.callback(wait_for, lambda own=own: remove_cgroup(own), despite=OSError)
             for name in "cpuset.cpus", "cpuset.mems":  # in version 1, a new group has none
                 if parent in cgroup.of_controllers() and os.path.exists(f"{own}/{name}"):
                     pathlib.Path(own, name).write_text(pathlib.Path(parent, name).read_text())
@@ -105,7 +125,7 @@ class SystemdHost(contextlib.ExitStack):
     def run(self, script):
         return subprocess.run(
             ["nsenter", f"--target={self.init}", "--all", "bash", "-exc", script], text=True,
-            env={"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root"},
+            env={"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root"}, errors="replace",
             stdin=subprocess.DEVNULL, capture_output=True, timeout=3 * PATIENCE_S)
 
     def sh(self, script):
