@@ -31,7 +31,7 @@ struct etcd_client *client_of(struct grpc_call *call)
         struct etcd_client *client = xalloc(sizeof(*client));
         *client = (struct etcd_client){.origin = origin, .number = ++server->n_clients_ever};
         client->is_host_root =
-            server->cfg.has_state_dir && slice_eq(grpc_call_common_name(call), slice_str("root"));
+            server->cfg.has_own_cas && slice_eq(grpc_call_common_name(call), slice_str("root"));
         LIST_INSERT_HEAD(&loop_of(server, grpc_call_loop(call))->clients, client, link);
         origin->state = client;
         origin->release = release_client;

@@ -140,7 +140,7 @@ static void finish_remove(struct request *r)
     }
     struct bytes b = {0};
     add_members(&b, 2, server_of(r->call), 0);
-    wire_add_bool(&b, OWN_FIELD, server_of(r->call)->cfg.has_state_dir);
+    wire_add_bool(&b, OWN_FIELD, server_of(r->call)->cfg.has_own_cas);
     reply_send(r->call, 0, bytes_slice(&b));
     bytes_deinit(&b);
 }

@@ -37,7 +37,8 @@ struct etcd_server_config {
     unsigned bcrypt_cost;          /* --bcrypt-cost, in range */
     unsigned n_cores;              /* so many passwords are hashed at a time */
     bool client_cert_auth;         /* --client-cert-auth: a certificate's name is an identity */
-    bool has_state_dir;            /* of `pintle up`: every host has the CAs' keys, and renews root's certificate */
+    bool has_state_dir;            /* of `pintle up`, so its keeper may shut clients out */
+    bool has_own_cas;              /* every host has the CAs' keys, and renews root's certificate */
 };
 
 /* Two steps, since member and server know each other: create with the loops, take its ports for the member, then attach the

@@ -37,7 +37,7 @@ struct config {
     bool existing_cluster; /* --initial-cluster-state */
     /* What --state-dir knows of this member (state/keeper.h). The ids are 0 if no cluster lists it. */
     struct {
-        bool is_used, has_run;
+        bool is_used, has_run, has_operators_tls;
         uint64_t cluster_id, member_id;
     } recorded;
     bool force_new_cluster, strict_reconfig, fast_forward;

@@ -376,6 +376,7 @@ void server_create_services(struct server *s)
         .n_cores = c->n_cores,
         .client_cert_auth = flag_yes(&s->config.flags, OPT_CLIENT_CERT_AUTH),
         .has_state_dir = s->config.recorded.is_used,
+        .has_own_cas = s->config.recorded.is_used && !s->config.recorded.has_operators_tls,
     };
     s->etcd = etcd_server_create(&ec, s->loops, c->n_loops);
     s->heal = heal_create(s, let_clients_in);
@@ -539,8 +540,7 @@ void server_run(struct server *s)
     unsigned n = s->config.n_loops;
     s->threads = xcalloc(n, sizeof(*s->threads));
     server_catch_signals(s);
-    keeper_start(s->keeper, s->member, s->etcd, s->metrics, s->origin.cluster_id,
-                 s->origin.member_id);
+    keeper_start(s->keeper, s->member, peer_transport_table(s->peers), s->etcd, s->metrics);
     peer_transport_start(s->peers);
     thread_start(&s->peer_thread, "peers", loop_main, s->peer_loop);
     log_info(s->config.log, "now serving peer/client/metrics",

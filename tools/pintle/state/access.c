@@ -9,6 +9,7 @@
 #include "recovery/migrate/survivor.h"
 #include "tools/pintle/state/access_memory.h"
 #include "tools/pintle/state/guards.h"
+#include "tools/pintle/state/keys.h"
 
 /* After reading this many facts, the guard waits a millisecond before it reads them again. So a
  * burst of changes among 10,000 users is copied once a second, and not after each change. */
@@ -18,6 +19,12 @@ static const struct round_fault arrived_open = {
     "auth-off", "The store has arrived without authentication, so only root is served",
     "Run `pintlectl auth enable`. If the store lacks the user root, first run `pintlectl user add "
     "root --no-password` and `pintlectl user grant-role root root`.",
+    true};
+/* Without a certificate named root, nobody is admitted who could turn authentication on. */
+static const struct round_fault adopted_arrived_open = {
+    "auth-off", "The store has arrived without authentication, so clients are refused",
+    "Stop all members, and run `sudo pintle recover` on this host, which brings back the users and "
+    "rights that it remembers. Then join the other hosts to it.",
     true};
 static const struct round_fault arrived_old = {
     "old-access", "The store has users or rights that were withdrawn, so only root is served",
@@ -87,6 +94,10 @@ static bool compare(struct round *r, const struct access *memory)
     STRINGS_EACH (line, revived) {
         is_open |= str_eq(access_fact_in(*line), FACT_OPEN);
     }
+    bool is_adopted = keys_are_operators(&r->record.cas);
+    if (is_adopted && !is_open && access_has(&store, FACT_OPEN)) {
+        return true; /* authentication was off before too, so no user or right has any effect */
+    }
     if (revived[0] != NULL && !is_open && r->is_current) {
         mend(r, memory, &store, revived);
         store = read_store(a, r);
@@ -94,7 +105,7 @@ static bool compare(struct round *r, const struct access *memory)
     }
     if (revived[0] != NULL) {
         round_restrict(r, ADMIT_ADMINISTRATOR);
-        round_report(r, is_open ? arrived_open : arrived_old);
+        round_report(r, !is_open ? arrived_old : is_adopted ? adopted_arrived_open : arrived_open);
     }
     return revived[0] == NULL;
 }
@@ -152,7 +163,8 @@ static void check(void *state, struct round *r)
             const struct access store = read_store(a, r);
             memory = access_assume(a, &store,
                                    host_record_append(a, s->is_upgrade ? NULL : r->record.revoked,
-                                                      notes_revoked(a, r->names)));
+                                                      notes_revoked(a, r->names)),
+                                   !keys_are_operators(&r->record.cas));
         }
         if (!compare(r, &memory) || !r->is_current) {
             return;
@@ -172,7 +184,7 @@ static void check(void *state, struct round *r)
                             "access-unsaved", "A host cannot save its copy of the users and rights",
                             "Give its state directory free space and the right owner.", false});
     }
-    if (!auth_enabled(auth)) {
+    if (!auth_enabled(auth) && !keys_are_operators(&r->record.cas)) {
         round_report(r, (struct round_fault){
                             "auth-off", "Authentication is off, so each certificate has all rights",
                             "Run `pintlectl auth enable`.", false});

@@ -203,7 +203,7 @@ struct access access_follow(struct arena *a, const struct access *memory,
             lines[n++] = withdrawal(a, store->history, access_rank(&next), *fact);
         }
     }
-    if (!knows_switch) { /* a cluster of `up` has had authentication from its beginning */
+    if (!knows_switch) { /* authentication was on before this host first looked */
         lines[n++] = withdrawal(a, store->history, 0, FACT_OPEN);
     }
     next.withdrawn = lines + (n - MIN(n, ACCESS_WITHDRAWN_MAX));
@@ -211,7 +211,8 @@ struct access access_follow(struct arena *a, const struct access *memory,
     return next;
 }
 
-struct access access_assume(struct arena *a, const struct access *store, const char *const *revoked)
+struct access access_assume(struct arena *a, const struct access *store, const char *const *revoked,
+                            bool began_closed)
 {
     const char **lines = xarena_calloc(a, string_list_count(revoked) + 2, sizeof(*lines));
     size_t n = 0;
@@ -219,7 +220,8 @@ struct access access_assume(struct arena *a, const struct access *store, const c
         lines[n++] = withdrawal(a, 0, 0, str_printf(a, "user %s", *user));
     }
     /* In a store that `up` has made, only an administrator can have turned authentication off. */
-    if (access_has(store, FACT_OPEN) && access_first_fact(store, "role " NOTE_CA) == NULL) {
+    if (began_closed && access_has(store, FACT_OPEN) &&
+        access_first_fact(store, "role " NOTE_CA) == NULL) {
         lines[n++] = withdrawal(a, 0, 0, FACT_OPEN);
     }
     return (struct access){.withdrawn = lines};

@@ -66,9 +66,10 @@ const char *access_settle(struct arena *a, uint64_t history, const char *line, u
 /* The memory after the host has seen `store`, which has nothing to lose. */
 struct access access_follow(struct arena *a, const struct access *memory,
                             const struct access *store);
-/* The memory of a host without the file. `revoked` are invited users that it knows to be deleted. */
-struct access access_assume(struct arena *a, const struct access *store,
-                            const char *const *revoked);
+/* The memory of a host without the file. `revoked` are invited users that it knows to be deleted.
+ * `began_closed` says that the cluster had authentication from its founding. */
+struct access access_assume(struct arena *a, const struct access *store, const char *const *revoked,
+                            bool began_closed);
 
 /* An absent or damaged file knows nothing. So does that of a cluster whose CAs are neither `cas`
  * nor their predecessors. */

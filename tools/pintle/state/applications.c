@@ -4,6 +4,7 @@
 #include "base/string_list.h"
 #include "tools/pintle/state/guards.h"
 #include "tools/pintle/state/issued.h"
+#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 
 #define WARNING_S (30 * PKI_DAY_S)
@@ -36,7 +37,8 @@ static void check(void *state, struct round *r)
 {
     (void)state;
     struct arena *a = r->arena;
-    const struct issued *all = r->is_current ? issued_newest(a, r->names) : NULL;
+    bool invites = !keys_are_operators(&r->record.cas);
+    const struct issued *all = r->is_current && invites ? issued_newest(a, r->names) : NULL;
     const char *const *further = NULL;
     size_t n_faults = 0;
     if (member_status(r->member).leader != 0) {

@@ -97,6 +97,9 @@ static void check(void *state, struct round *r)
 {
     struct custody *s = state;
     struct arena *a = r->arena;
+    if (keys_are_operators(&r->record.cas)) {
+        return;
+    }
     const char *const *noted = notes_of(a, r->names.roles, NOTE_CA);
     s->arena = s->arena != NULL ? s->arena : xarena_create(0);
     LINKED_EACH (m, r->record.members) {

@@ -13,6 +13,7 @@
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "base/wire.h"
+#include "tools/pintle/state/admin.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 
@@ -55,6 +56,7 @@ static enum err erase_files(struct arena *a, const char *dir, const struct autho
     STRINGS_EACH (print, string_list_with(a, cas->former, keys_fingerprint(a, cas))) {
         own = string_list_with(a, own, str_printf(a, STATE_RECORD ".%s", *print));
     }
+    own = keys_are_operators(cas) ? STRINGS(STATE_ADMIN) : own;
     const char *error = NULL;
     STRINGS_EACH (name, file_list(a, dir, &error)) {
         bool is_own = str_in(*name, own);
@@ -69,10 +71,12 @@ static enum err erase_files(struct arena *a, const char *dir, const struct autho
                          : files_sync_parent(path_join(a, dir, STATE_RECORD), ec);
 }
 
-bool erase_is_due(const struct host_record *record)
+bool erase_is_due(const char *state_dir, const struct host_record *record)
 {
     return record->phase == PHASE_REMOVED &&
-           (record->cas.client.key[0] != '\0' || record->cas.peer.key[0] != '\0');
+           (record->cas.client.key[0] != '\0' || record->cas.peer.key[0] != '\0' ||
+            (keys_are_operators(&record->cas) &&
+             files_exist(files_join(state_dir, STATE_ADMIN).text)));
 }
 
 /* The record loses its keys last, so the next call repeats what a crash has interrupted. The cluster
@@ -82,11 +86,12 @@ enum err erase_keys_if_removed(struct arena *a, const char *state_dir, struct ho
                                struct err_ctx *ec)
 {
     struct authorities *cas = &record->cas;
-    if (!erase_is_due(record)) {
+    if (!erase_is_due(state_dir, record)) {
         return OK;
     }
     struct client_tls tls;
-    bool can_tell = keys_check(cas, NULL) == OK && keys_issue_root(a, cas, &tls, NULL) == OK;
+    bool can_tell = !keys_are_operators(cas) && keys_check(cas, NULL) == OK &&
+                    keys_issue_root(a, cas, &tls, NULL) == OK;
     enum err e = erase_files(a, state_dir, cas, ec);
     if (e == OK) {
         cas->client.key = cas->peer.key = "";

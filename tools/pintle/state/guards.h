@@ -17,5 +17,6 @@ extern const struct guard guard_settings;
 extern const struct guard guard_alarms;
 extern const struct guard guard_custody;
 extern const struct guard guard_applications;
+extern const struct guard guard_adopted;
 
 #endif

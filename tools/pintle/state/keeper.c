@@ -33,7 +33,7 @@
 
 static const struct guard *const guards[] = {
     &guard_follow, &guard_succession, &guard_access,       &guard_settings,
-    &guard_alarms, &guard_custody,    &guard_applications,
+    &guard_alarms, &guard_custody,    &guard_applications, &guard_adopted,
 };
 
 struct keeper {
@@ -41,6 +41,7 @@ struct keeper {
     const char *dir;
     const struct server_tls *tls; /* open from keeper_start on */
     struct member *member;        /* NULL before keeper_start */
+    const struct member_transport *peers;
     struct metrics *metrics;
     pthread_t thread;
     int wake_fd;
@@ -92,6 +93,9 @@ static const char *const *hosts_of(struct arena *a, char *const *urls, const cha
 static void renew_if_due(struct keeper *k, struct arena *a)
 {
     const struct config *c = k->config;
+    if (keys_are_operators(&k->record.cas)) {
+        return;
+    }
     /* Each round looks for the former addresses, because one may come late at a boot. */
     const char *const *former = NULL;
     STRINGS_EACH (address, k->record.former_addresses) {
@@ -160,7 +164,13 @@ static bool erase(struct arena *a, const struct config *c, struct host_record *r
 {
     const char *dir = flag_text(&c->flags, OPT_STATE_DIR);
     struct err_ctx ec = {{0}};
-    if (erase_keys_if_removed(a, dir, record, &ec) != OK) {
+    enum err e = erase_keys_if_removed(a, dir, record, &ec);
+    if (keys_are_operators(&record->cas)) {
+        log_warn(c->log, "this host was removed, and keeps the operator's certificates",
+                 F_STR("stored-credentials", e == OK ? "erased" : ec.text));
+        return e == OK;
+    }
+    if (e != OK) {
         log_error(c->log, "this host was removed, but still has the keys of the CAs",
                   F_STR("error", ec.text),
                   F_STR("next-step", "erase the state directory, or replace the CAs"));
@@ -245,6 +255,7 @@ static void run_round(struct keeper *k, bool is_running)
                       .config = k->config,
                       .dir = k->dir,
                       .member = k->member,
+                      .peers = k->peers,
                       .engine = member_engine(k->member),
                       .metrics = k->metrics,
                       .is_current = k->serves,
@@ -253,7 +264,7 @@ static void run_round(struct keeper *k, bool is_running)
     /* This follows the reading of `serves`, so that the names of a current round are current. */
     read_names(k);
     r.names = k->names;
-    r.connections = take_connections(k, r.arena);
+    r.connections = keys_are_operators(&k->record.cas) ? NULL : take_connections(k, r.arena);
     for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
         guards[i]->check(k->states[i], &r);
     }
@@ -339,6 +350,7 @@ struct keeper *keeper_open(struct config *c, const struct server_tls *tls)
         c->recorded.member_id = record.member_id;
         c->recorded.has_run = record.phase == PHASE_MEMBER;
     }
+    c->recorded.has_operators_tls = keys_are_operators(&record.cas);
     name_peers(c, &record);
     struct keeper *k = xcalloc(1, sizeof(*k));
     *k = (struct keeper){.config = c, .dir = dir, .tls = tls, .record = record};
@@ -371,26 +383,28 @@ static const char *const *histories_up_to(struct arena *a, const char *const *hi
     return kept;
 }
 
-void keeper_start(struct keeper *k, struct member *member, struct etcd_server *etcd,
-                  struct metrics *metrics, uint64_t cluster_id, uint64_t member_id)
+void keeper_start(struct keeper *k, struct member *member, const struct member_transport *peers,
+                  struct etcd_server *etcd, struct metrics *metrics)
 {
     if (k == NULL) {
         return;
     }
     k->member = member;
+    k->peers = peers;
     k->etcd = etcd;
     k->metrics = metrics;
     gauge_set(metrics_gauge(metrics, "pintle_certificate_renewal_enabled",
-                            "1 if this member has a state directory of `pintle up`, and renews its "
-                            "own certificates.",
+                            "On a member of `pintle up`: 1 if it renews its own certificates, or 0 "
+                            "if they are the operator's.",
                             NULL),
-              1);
+              !keys_are_operators(&k->record.cas));
     /* The ids in the data directory take precedence over those in the record. They differ if a
      * command was interrupted after it had replaced the store, or if an operator has put an earlier
      * store back. */
     struct arena *a = xarena_create(0);
     struct host_record record = k->record;
-    if (record.cluster_id != cluster_id || record.member_id != member_id ||
+    uint64_t cluster_id = member_cluster_id(member);
+    if (record.cluster_id != cluster_id || record.member_id != member_id(member) ||
         record.phase < PHASE_ADDED) {
         record.phase = PHASE_ADDED;
         if (record.cluster_id != 0 && record.cluster_id != cluster_id) {
@@ -398,7 +412,7 @@ void keeper_start(struct keeper *k, struct member *member, struct etcd_server *e
                                              STRINGS(str_printf(a, "%" PRIx64, record.cluster_id)));
         }
         record.cluster_id = cluster_id;
-        record.member_id = member_id;
+        record.member_id = member_id(member);
         record.members = notes_members(a, member_engine(member));
         record.histories =
             histories_up_to(a, record.histories, engine_history_name(member_engine(member)).name);

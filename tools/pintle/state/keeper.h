@@ -1,9 +1,9 @@
 /* keeper.h - the background task that maintains the state directory (--state-dir) of a running
  * member.
  *
- * What        The keeper issues and renews the member's certificates. It also keeps the host's
- *             record of its cluster (record.h) up to date, so that the host can rejoin or be
- *             restored when its data directory is lost.
+ * What        The keeper issues and renews the member's certificates, unless they are the
+ *             operator's. It also keeps the host's record of its cluster (record.h) up to date, so
+ *             that the host can rejoin or be restored when its data directory is lost.
  * Callers     tools/pintle. All but keeper_open accept NULL, which is a member without the flag.
  * Thread      main, except keeper_applied. A thread of its own does the work after keeper_start.
  * Invariants  A failure here never stops a member that has its data. It is logged, and tried again.
@@ -24,10 +24,9 @@ struct server_tls;
  * keeper_close. Returns NULL without --state-dir, or after logging that the directory is unusable.
  * On a host that was removed, it erases the keys and ends the process. */
 struct keeper *keeper_open(struct config *c, const struct server_tls *tls);
-/* Start the keeper's thread. Call this when the member is open, with these ids, but has not started
- * to run. */
-void keeper_start(struct keeper *k, struct member *member, struct etcd_server *etcd,
-                  struct metrics *metrics, uint64_t cluster_id, uint64_t member_id);
+/* Start the keeper's thread. Call this when the member is open, but has not started to run. */
+void keeper_start(struct keeper *k, struct member *member, const struct member_transport *peers,
+                  struct etcd_server *etcd, struct metrics *metrics);
 /* Report that the member has caught up with its cluster. From then on its member list is current,
  * and the keeper copies it into the record. Returns whether a round has since decided which clients
  * to admit. The caller repeats the call until then. */

@@ -3,8 +3,19 @@
 
 #include <semaphore.h>
 
+#include "base/linked.h"
 #include "base/string_list.h"
+#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
+
+enum program round_program_of(const struct round *r, uint64_t id)
+{
+    enum peer_proposals said =
+        id == member_id(r->member) ? PEER_PROPOSALS_RESENT : r->peers->proposals(r->peers->arg, id);
+    return said == PEER_PROPOSALS_RESENT  ? PROGRAM_PINTLE
+           : said == PEER_PROPOSALS_BOUND ? PROGRAM_ETCD
+                                          : PROGRAM_UNKNOWN;
+}
 
 void round_restrict(struct round *r, enum admission admits)
 {
@@ -68,6 +79,21 @@ enum err round_apply(struct round *r, Etcdserverpb__InternalRaftRequest request)
     return e;
 }
 
+/* A silent member may be etcd, unless the note of the cluster's name shows that all have run Pintle. */
+static bool is_being_adopted(const struct round *r)
+{
+    if (!keys_are_operators(&r->record.cas)) {
+        return false;
+    }
+    bool is_named = str_in(r->record.cas.name, notes_of(r->arena, r->names.roles, NOTE_CA));
+    bool is = false;
+    LINKED_EACH (m, r->record.members) {
+        enum program program = round_program_of(r, m->id);
+        is |= program == PROGRAM_ETCD || (program == PROGRAM_UNKNOWN && !is_named);
+    }
+    return is;
+}
+
 enum err round_set_note(struct round *r, const char *kind, const char *text, bool is_wanted)
 {
     Etcdserverpb__AuthRoleAddRequest add = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
@@ -75,6 +101,9 @@ enum err round_set_note(struct round *r, const char *kind, const char *text, boo
     add.name = drop.role = str_printf(r->arena, "%s%s", kind, text);
     if (str_in(add.name, r->names.roles) == is_wanted) {
         return OK;
+    }
+    if (is_being_adopted(r)) {
+        return ERR_BUSY;
     }
     return round_apply(
         r, (Etcdserverpb__InternalRaftRequest){.auth_role_add = is_wanted ? &add : NULL,

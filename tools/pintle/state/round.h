@@ -16,6 +16,7 @@
 #include "api/proto/raft_internal.pb-c.h"
 #include "engine/auth.h"
 #include "raft/member/member.h"
+#include "raft/member/transport.h"
 #include "tools/pintle/config.h"
 #include "tools/pintle/state/record.h"
 
@@ -38,6 +39,7 @@ struct round {
     const struct config *config;
     const char *dir; /* the state directory */
     struct member *member;
+    const struct member_transport *peers;
     struct engine *engine;
     struct metrics *metrics;
     /* The member has caught up since its start. Until then it replays old states, which say nothing
@@ -62,6 +64,10 @@ struct guard {
     void (*end)(void *state); /* frees what the state owns; may be NULL */
 };
 
+enum program { PROGRAM_UNKNOWN, PROGRAM_ETCD, PROGRAM_PINTLE };
+/* What a member has last said that it runs. It is unknown if it was silent since this one's start. */
+enum program round_program_of(const struct round *r, uint64_t member_id);
+
 void round_restrict(struct round *r, enum admission admits);
 /* Sets a gauge after this round. It drops to 0 after the first round that does not set it. `labels`
  * has each name followed by its value. */
@@ -76,7 +82,8 @@ void round_report(struct round *r, struct round_fault fault);
  * an error the change may still take effect, so a guard decides again in the next round. */
 MUST_CHECK enum err round_apply(struct round *r, Etcdserverpb__InternalRaftRequest request);
 /* Adds the note (notes.h) if `is_wanted`, and otherwise deletes it. Nothing is proposed if r->names
- * shows that there is nothing to do. */
+ * shows that there is nothing to do. ERR_BUSY means that the cluster is being adopted, and may still
+ * go back to etcd. */
 MUST_CHECK enum err round_set_note(struct round *r, const char *kind, const char *text,
                                    bool is_wanted);
 

@@ -8,6 +8,7 @@
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "tools/pintle/state/given_up.h"
+#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 
 #define VERDICT_LINE "verdict "
@@ -71,9 +72,10 @@ const char *const *statement_notes(struct arena *a, const char *const *roles)
 const char *statement_text(struct arena *a, const struct statement *s)
 {
     struct bytes out = {0};
-    bytes_printf(&out, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %s %s\n",
+    bytes_printf(&out, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %s %s%s%s\n",
                  s->cluster_id, s->member_id, s->history, (uint64_t)s->revision,
-                 (uint64_t)s->standing, s->client_url, s->peer_url);
+                 (uint64_t)s->standing, s->client_url, s->peer_url, s->name != NULL ? " " : "",
+                 str_or(s->name, ""));
     STRINGS_EACH (note, s->notes) {
         bytes_printf(&out, "%s\n", *note);
     }
@@ -91,20 +93,27 @@ bool statement_parse(struct arena *a, struct slice text, struct statement *out)
     if (urls == NULL || n[0] == 0 || n[4] > STANDING_SERVING) {
         return false;
     }
-    *out = (struct statement){n[0],
-                              n[1],
-                              n[2],
-                              (int64_t)n[3],
-                              (enum standing)n[4],
-                              urls[0],
-                              urls[1],
-                              .notes = statement_notes(a, lines)};
+    *out = (struct statement){
+        n[0],
+        n[1],
+        n[2],
+        (int64_t)n[3],
+        (enum standing)n[4],
+        urls[0],
+        urls[1],
+        .notes = statement_notes(a, lines),
+        .name = str_starts(str_or(urls[2], ""), KEYS_OPERATOR_PREFIX) ? urls[2] : NULL};
     STRINGS_EACH (line, lines) {
         if (str_starts(*line, VERDICT_LINE)) {
             out->verdicts = string_list_with(a, out->verdicts, *line + strlen(VERDICT_LINE));
         }
     }
     return true;
+}
+
+bool statement_is_related(const struct statement *x, const struct statement *y)
+{
+    return str_eq(str_or(x->name, ""), str_or(y->name, ""));
 }
 
 static bool has_replaced(struct arena *a, const struct statement *s, uint64_t cluster_id)
@@ -200,7 +209,8 @@ bool statement_is_stray(struct arena *a, const struct statement *own, uint64_t c
     if (caller != NULL) {
         return !statement_gives_up(a, own, caller);
     }
-    /* Without a statement the caller's history is unknown, so any restore may have given it up. */
-    return !has_replaced(a, own, caller_id) &&
+    /* Without a statement the caller's history is unknown, so any restore may have given it up.
+     * With the operator's certificates, it may also be any cluster that once had this address. */
+    return own->name == NULL && !has_replaced(a, own, caller_id) &&
            string_list_count(notes_of(a, own->notes, NOTE_RESTORED_FROM)) == 0;
 }

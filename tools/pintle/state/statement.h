@@ -27,6 +27,7 @@ struct statement {
     const char *client_url, *peer_url;
     const char *const *notes;    /* the roles that statement_notes selects */
     const char *const *verdicts; /* as in the record */
+    const char *name;            /* of a cluster with the operator's certificates, or else NULL */
 };
 
 struct verdict {
@@ -40,6 +41,9 @@ const char *const *statement_notes(struct arena *a, const char *const *roles);
 const char *statement_text(struct arena *a, const struct statement *s);
 MUST_CHECK bool statement_parse(struct arena *a, struct slice text, struct statement *out);
 
+/* Whether the two can be of one cluster, or of restores of it. Other statements must be ignored,
+ * because an operator's CA, or a port without TLS, also lets unrelated clusters speak. */
+bool statement_is_related(const struct statement *x, const struct statement *y);
 /* Whether a restore of `x`'s cluster has given up that of `y`, and has not been overruled by it. */
 bool statement_gives_up(struct arena *a, const struct statement *x, const struct statement *y);
 /* The verdict that the cluster of `successor` has replaced that of `old`. */

@@ -85,7 +85,8 @@ static const char *own_text(struct succession *s, struct arena *a)
 static void hear(struct succession *s, struct arena *a, struct slice text)
 {
     struct statement other;
-    if (!statement_parse(a, text, &other)) {
+    if (!statement_parse(a, text, &other) ||
+        !statement_is_related((struct statement[]){parsed(a, own_text(s, a))}, &other)) {
         return;
     }
     uint64_t now_ms = clock_now_ms(clock_real());
@@ -198,14 +199,16 @@ static void ask_all(struct succession *s, const struct round *r, const char *con
 }
 
 /* Returns the peer URLs of the other members, and of those that a restore has left behind. Each of
- * the latter also gets a gauge, so that `pintlectl status` can check its client URL. */
+ * the latter also gets a gauge, so that `pintlectl status` can check its client URL. A member that is
+ * known to run etcd is left out, because it has no statement. */
 static const char *const *find_hosts(struct round *r)
 {
     struct arena *a = r->arena;
     const char *const *urls = NULL, *const *listed = NULL;
     LINKED_EACH (m, r->record.members) {
         listed = string_list_with(a, listed, m->client_url);
-        if (m->id != r->record.member_id && m->peer_url[0] != '\0') {
+        if (m->id != r->record.member_id && m->peer_url[0] != '\0' &&
+            round_program_of(r, m->id) != PROGRAM_ETCD) {
             urls = string_list_with(a, urls, m->peer_url);
         }
     }
@@ -349,7 +352,8 @@ static void check(void *state, struct round *r)
                                   first_url(a, r->config->advertise_client),
                                   first_url(a, r->config->advertise_peer),
                                   notes,
-                                  record->verdicts};
+                                  record->verdicts,
+                                  record->cas.name};
     replace(&s->own, statement_text(a, &own));
     judge(s, r, &own);
     pthread_mutex_unlock(&s->lock);

@@ -187,7 +187,7 @@ void host_lock(struct host *h)
     host_open(h);
     h->former = h->record;
     host_write_as_service(h);
-    if (erase_is_due(&h->record)) {
+    if (erase_is_due(h->state_dir, &h->record)) {
         host_change(h, "erase this removed host's keys");
     }
     host_check(h, erase_keys_if_removed(h->arena, h->state_dir, &h->record, &h->ec));

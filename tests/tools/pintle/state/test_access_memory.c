@@ -89,8 +89,10 @@ static void test_a_host_without_the_file_goes_by_its_record(void **state)
     struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct access store = store_of(a, (struct row_store){1, 10, rows[i][0]});
-        const struct access memory = access_assume(a, &store, STRINGS("b"));
+        const struct access memory = access_assume(a, &store, STRINGS("b"), true);
         assert_string_equal(facts_of(a, access_revived(a, &memory, &store)), rows[i][1]);
+        const struct access adopted = access_assume(a, &store, NULL, false);
+        assert_null(access_revived(a, &adopted, &store)[0]);
     }
     arena_destroy(&a);
 }
