@@ -23,7 +23,8 @@ MUST_CHECK enum err raft_propose_bound(struct raft *r, const struct raft_entry *
 
 /* Handles a well-formed MsgProp that carries a term. It is dropped unless this member leads that
  * term; it is never forwarded, and never raises this member's term. The errors are those of
- * raft_propose on a leader, after which the caller may offer the message again. */
+ * raft_propose on a leader, after which the caller may offer the message again. A conf change also
+ * gets ERR_BUSY while its sender has applied the previous one and the leader has not. */
 MUST_CHECK enum err raft_receive_bound(struct raft *r, const struct raft_message *m);
 
 #endif

@@ -142,6 +142,10 @@ enum err raft_lead_proposal(struct raft *r, const struct raft_message *m)
     bool appended = false;
     if (!holds_conf_change(m)) {
         appended = raft_append_own(r, m->entries, m->n_entries);
+    } else if (r->pending_conf_index > r->log.applied && m->index >= r->pending_conf_index) {
+        /* The sender has applied the previous change (bound.c), and has checked this one with it. */
+        RARE("a change of membership waits until the leader has applied the previous one");
+        return ERR_BUSY;
     } else {
         /* A changed copy of the list; the data stay the message's. */
         struct raft_entry *copy = xcalloc(m->n_entries, sizeof(*copy));

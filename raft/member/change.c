@@ -157,6 +157,34 @@ void change_begin(struct member *m, struct member_op *op)
     member_take_proposal(m, op);
 }
 
+/* Another member may have answered a committed change that this one has not applied. Until it has,
+ * the checks would see the former members, and a leader would make the next change an empty entry. */
+static bool lags_behind_change(const struct member *m)
+{
+    const struct apply_queue *q = &m->apply;
+    for (size_t i = 0; i < q->n; i++) {
+        if (q->v[q->first + i].type != RAFT_ENTRY_NORMAL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void change_take(struct member *m, struct member_op *op)
+{
+    op_list_add(&m->change_waits, op);
+    change_turn(m);
+}
+
+void change_turn(struct member *m)
+{
+    while (m->change_waits.first != NULL && !lags_behind_change(m)) {
+        struct member_op *op = m->change_waits.first;
+        op_list_remove(&m->change_waits, op);
+        change_begin(m, op);
+    }
+}
+
 /* --- leadership ------------------------------------------------------------------------------------------------ */
 
 static void on_handed_over(struct member_op *op);

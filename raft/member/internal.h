@@ -221,6 +221,7 @@ struct member {
     struct op_list reads_indexed; /* wait for wait_index to be applied */
 
     struct op_list applied_waits; /* WAIT_APPLIED, by wait_index */
+    struct op_list change_waits;  /* CHANGE; wait until the committed changes are applied */
     struct op_list transfers;
     struct op_list compaction_waits;
     int64_t compacted_to;
@@ -342,6 +343,8 @@ void install_placed(struct member *m, struct member_op *op);
 void install_refused(struct member *m); /* raft did not want it: answer */
 
 /* --- change.c --- */
+void change_take(struct member *m, struct member_op *op); /* a client's; it may have to wait */
+void change_turn(struct member *m);
 void change_begin(struct member *m, struct member_op *op);
 void transfer_begin(struct member *m, struct member_op *op);
 void transfer_turn(struct member *m);

@@ -94,7 +94,7 @@ static void take_op(struct member *m, struct member_op *op)
         return;
     case MEMBER_CHANGE:
         op->repeatable = false;
-        change_begin(m, op);
+        change_take(m, op);
         return;
     case MEMBER_TRANSFER:
         transfer_begin(m, op);
@@ -259,6 +259,7 @@ bool member_turn(struct member *m)
     health_end_turn(m);
     read_release(m);
     publish_status(m);
+    change_turn(m);
     transfer_turn(m);
     disk_turn(m);
     bool surveys = quota_turn(m);

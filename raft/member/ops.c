@@ -335,6 +335,7 @@ void ops_expire(struct member *m)
     expire_list(m, &m->lease_waits, ERR_TIMEOUT);
     expire_list(m, &m->renewals, ERR_TIMEOUT);
     expire_list(m, &m->removal_waits, ERR_TIMEOUT);
+    expire_list(m, &m->change_waits, ERR_TIMEOUT);
     expire_list(m, &m->applied_waits, ERR_TIMEOUT_APPLIED);
 }
 
@@ -346,7 +347,7 @@ void ops_answer_all(struct member *m, enum err e)
     m->n_batch = 0;
     struct op_list *lists[] = {&m->reads,         &m->reads_next, &m->reads_indexed,    &m->applied_waits,
                                &m->transfers,     &m->lease_waits, &m->compaction_waits, &m->renewals,
-                               &m->held_ops,      &m->removal_waits};
+                               &m->held_ops,      &m->removal_waits, &m->change_waits};
     for (struct member_op *op = m->held_ops.first; op != NULL; op = op->list_next) {
         buf_unref(&op->data);
     }

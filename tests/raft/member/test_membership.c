@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "tests/raft/member/group.h"
+
 static void assert_context(struct rig *r, uint64_t index, enum raft_conf_change_type type,
                            const char *json)
 {
@@ -299,6 +301,99 @@ static void a_removed_leader_keeps_requests_for_its_successor_and_expires_nothin
     assert_int_equal(rig_metric(r, "etcd_debugging_server_lease_expired_total"), 0);
 }
 
+/* --- one change after another --- */
+
+enum { LEADER = 0, FOLLOWER = 1, SOON_MS = 150 };
+
+static void start_change(struct group *g, size_t i, struct ask *a, const struct member_change *c)
+{
+    *a = (struct ask){.op = {.kind = MEMBER_CHANGE, .change = c}};
+    assert_int_equal(ask_submit(&g->nodes[i].f, a), OK);
+}
+
+static void end_change(struct ask *a, enum err e)
+{
+    assert_answer(a, e);
+    ask_release(a);
+}
+
+/* A follower has answered the removal of the last of five members. The leader cannot apply it yet,
+ * because its log hangs. */
+static struct group *with_slow_leader(void)
+{
+    static const struct member_change removal = {.kind = MEMBER_REMOVE, .id = MEMBER_ID(4)};
+    struct group *g = group_create(5);
+    struct ask a;
+    group_kill(g, 4);
+    g->nodes[LEADER].log_hangs = true;
+    start_change(g, FOLLOWER, &a, &removal);
+    group_run(g, SOON_MS);
+    end_change(&a, OK);
+    assert_false(engine_member_removed(member_engine(group_member(g, LEADER)), removal.id));
+    return g;
+}
+
+static void a_change_waits_until_the_leader_has_applied_the_answered_one(void **state)
+{
+    (void)state;
+    static const struct {
+        size_t asked, target;
+        enum err answer;
+    } rows[] = {
+        {FOLLOWER, 4, ERR_MEMBER_NOT_FOUND},
+        {FOLLOWER, 3, OK},
+        {LEADER, 4, ERR_MEMBER_NOT_FOUND},
+        {LEADER, 3, OK},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct member_change next = {.kind = MEMBER_REMOVE, .id = MEMBER_ID(rows[i].target)};
+        struct group *g = with_slow_leader();
+        struct ask a;
+        start_change(g, rows[i].asked, &a, &next);
+        group_run(g, SOON_MS);
+        assert_false(ask_answered(&a));
+        g->nodes[LEADER].log_hangs = false;
+        group_run(g, SOON_MS);
+        end_change(&a, rows[i].answer);
+        group_destroy(g);
+    }
+}
+
+/* Each was checked without the other, so together they might cost the quorum. */
+static void only_one_of_two_waiting_changes_is_made(void **state)
+{
+    (void)state;
+    static const struct member_change changes[] = {{.kind = MEMBER_REMOVE, .id = MEMBER_ID(2)},
+                                                   {.kind = MEMBER_REMOVE, .id = MEMBER_ID(3)}};
+    struct group *g = with_slow_leader();
+    struct ask asks[ARRAY_LEN(changes)];
+    for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+        start_change(g, FOLLOWER, &asks[i], &changes[i]);
+        group_run(g, 2);
+    }
+    g->nodes[LEADER].log_hangs = false;
+    group_run(g, REQUEST_TIMEOUT + SOON_MS);
+    end_change(&asks[0], OK);
+    end_change(&asks[1], ERR_TIMEOUT);
+    assert_int_equal(raft_conf(group_member(g, LEADER)->raft)->voters.n, 3);
+    group_destroy(g);
+}
+
+static void a_change_that_waits_for_an_earlier_one_times_out(void **state)
+{
+    struct rig *r = rig_follower(state, 3);
+    r->log_hangs = true;
+    rig_append(r, RAFT_ENTRY_CONF_CHANGE,
+               change_entry(RAFT_CONF_REMOVE_NODE, MEMBER_ID(2), 1, (struct slice){0}));
+    rig_forget(r);
+    struct ask *a = rig_change(r, MEMBER_ADD, 3);
+    rig_run(r, REQUEST_TIMEOUT + TICK);
+    assert_answer(a, ERR_TIMEOUT);
+    r->log_hangs = false;
+    rig_run(r, TICK);
+    assert_int_equal(r->leader->n_got[RAFT_MSG_PROP], 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -315,6 +410,9 @@ int main(void)
         RIG_TEST(a_removal_is_applied_when_its_commit_is_durable),
         RIG_TEST(the_last_voter_gets_the_vote_of_a_removed_member_with_a_longer_log),
         RIG_TEST(a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing),
+        cmocka_unit_test(a_change_waits_until_the_leader_has_applied_the_answered_one),
+        cmocka_unit_test(only_one_of_two_waiting_changes_is_made),
+        RIG_TEST(a_change_that_waits_for_an_earlier_one_times_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
