@@ -1,6 +1,7 @@
 /* local_address.c - see local_address.h. */
 #include "base/local_address.h"
 
+#include <errno.h>
 #include <fnmatch.h>
 #include <ifaddrs.h>
 #include <netinet/in.h>
@@ -83,24 +84,28 @@ const struct local_address *local_address_list(struct arena *a)
     return first;
 }
 
-/* Connecting a UDP socket only looks up the route. With `binds`, `to` is also the source. */
-static struct ip find_source(const struct ip *to, bool binds)
+/* Connecting a UDP socket only looks up the route. With `binds`, `to` is also the source.
+ * Returns false if the kernel could not be asked. Without a route, *out has the length 0. */
+static bool find_source(const struct ip *to, bool binds, struct ip *out)
 {
     union socket_address address = {.v6.sin6_family = to->len == 4 ? AF_INET : AF_INET6};
     socklen_t len = to->len == 4 ? sizeof(address.v4) : sizeof(address.v6);
     memcpy(to->len == 4 ? (void *)&address.v4.sin_addr : &address.v6.sin6_addr, to->bytes, to->len);
     int fd = socket(address.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool is_known = fd >= 0 || errno == EAFNOSUPPORT; /* a kernel without IPv6 has no route */
     bool is_ready = fd >= 0 && (!binds || bind(fd, &address.any, len) == 0);
     address.v4.sin_port = htons(DISCARD_PORT); /* both families have it at this place */
     bool has_route =
         is_ready && connect(fd, &address.any, len) == 0 && getsockname(fd, &address.any, &len) == 0;
     file_close(fd);
-    return has_route ? ip_in(&address) : (struct ip){0};
+    *out = has_route ? ip_in(&address) : (struct ip){0};
+    return is_known;
 }
 
 struct ip local_address_source(const struct ip *destination)
 {
-    return find_source(destination, false);
+    struct ip source;
+    return find_source(destination, false, &source) ? source : (struct ip){0};
 }
 
 /* A bind alone proves nothing on a host with ip_nonlocal_bind. IPv4 has no route from an address
@@ -111,8 +116,8 @@ bool local_address_is_missing(const char *text)
     if (!ip_parse(slice_str(text), &ip) || ip_is_unspecified(&ip) || ip_is_loopback(&ip)) {
         return false;
     }
-    const struct ip source = find_source(&ip, ip.len == 4);
-    return ip_cmp(&source, &ip) != 0;
+    struct ip source;
+    return find_source(&ip, ip.len == 4, &source) && ip_cmp(&source, &ip) != 0;
 }
 
 /* --- choosing --- */

@@ -31,7 +31,8 @@ struct local_route {
 const struct local_address *local_address_list(struct arena *a);
 /* The address from which the kernel would send to `destination`; of length 0 without a route. */
 struct ip local_address_source(const struct ip *destination);
-/* Whether `text` is an IP address that this host lacks. A name or a wildcard never is. */
+/* Whether `text` is an IP address that this host lacks. A name or a wildcard never is. It is false
+ * if the kernel cannot be asked, as when the process has no descriptor left. */
 bool local_address_is_missing(const char *text);
 
 /* The next two functions are pure. `all` is in the kernel's order. */

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/resource.h>
 
 #include <cmocka.h>
 #include <linux/if.h>
@@ -119,11 +120,23 @@ static void names_wildcards_and_loopback_are_never_missing(void **state)
     }
 }
 
+static void without_a_free_descriptor_no_address_is_missing(void **state)
+{
+    (void)state;
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    bool is_missing = local_address_is_missing("192.0.2.1");
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_false(is_missing);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_host_takes_its_best_address_and_names_the_others),
         cmocka_unit_test(names_wildcards_and_loopback_are_never_missing),
+        cmocka_unit_test(without_a_free_descriptor_no_address_is_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
