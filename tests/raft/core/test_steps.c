@@ -386,6 +386,30 @@ static void a_transfer_goes_to_a_voter_that_has_caught_up(void **state)
 
 /* ---- limits ---- */
 
+static void reads_that_waited_for_a_removed_voter_do_not_block_the_sole_one(void **state)
+{
+    (void)state;
+    struct fixture f;
+    struct raft_config config = usual();
+    config.conf = (struct raft_conf_state){.voters = {2, {SELF, PEER}}};
+    lead(&f, config);
+    commit(&f);
+    for (size_t i = 0; i < RAFT_READS_MAX; i++) {
+        ask(&f, "old");
+    }
+    assert_int_equal(raft_read_index(f.raft, slice_str("x")), ERR_BUSY);
+    act(&f);
+    bytes_add(&f.said, "", 1);
+    assert_null(strstr((const char *)f.said.data, "read old"));
+    forget(&f);
+    change(&f, "r2");
+    ask(&f, "new");
+    mentions(&f, "read old at 5\nread new at 5\n");
+    ask(&f, "next");
+    says(&f, "read next at 5\n");
+    stop(&f);
+}
+
 static void uncommitted_bytes_may_reach_their_limit(void **state)
 {
     (void)state;
@@ -595,6 +619,7 @@ int main(void)
         cmocka_unit_test(campaigns_and_heartbeats_come_on_their_tick),
         cmocka_unit_test(a_transfer_lasts_whole_election_timeouts),
         cmocka_unit_test(a_transfer_goes_to_a_voter_that_has_caught_up),
+        cmocka_unit_test(reads_that_waited_for_a_removed_voter_do_not_block_the_sole_one),
         cmocka_unit_test(uncommitted_bytes_may_reach_their_limit),
         cmocka_unit_test(a_sent_snapshot_decides_where_the_probe_goes_on),
         cmocka_unit_test(the_largest_configuration_is_logged_whole_and_restored),
