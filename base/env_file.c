@@ -144,3 +144,12 @@ const char *env_file_get(const struct env_file *file, const char *name)
     }
     return value;
 }
+
+void env_file_add(struct bytes *text, const char *name, const char *value)
+{
+    bytes_printf(text, "%s=\"", name);
+    for (const char *c = value; *c != '\0'; c++) {
+        bytes_printf(text, "%s%c", strchr("\"\\$`", *c) != NULL ? "\\" : "", *c);
+    }
+    bytes_add_str(text, "\"\n");
+}

@@ -21,5 +21,7 @@ struct env_file {
 struct env_file env_file_parse(struct arena *a, struct slice text);
 /* The value that the service gets, or NULL. */
 const char *env_file_get(const struct env_file *file, const char *name);
+/* Append a line that gives the variable exactly this value, for systemd and for a shell. */
+void env_file_add(struct bytes *text, const char *name, const char *value);
 
 #endif

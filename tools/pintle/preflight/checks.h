@@ -34,6 +34,16 @@ struct preflight {
 
 typedef void preflight_check(struct preflight *p);
 
+/* command.c */
+/* Borrows `environment`. It ends the process if it has no file descriptor left. */
+struct preflight *preflight_create(struct arena *a, char **environment);
+void preflight_destroy(struct preflight **p);
+/* Where temporary copies go, if `named` is the value of --scratch-dir. */
+const char *preflight_scratch_parent(const char *named);
+/* Create a folder there that lasts until janitor_end. */
+MUST_CHECK enum err preflight_begin_scratch(const char *parent, struct file_path *out,
+                                            struct err_ctx *ec);
+void preflight_run_checks(struct preflight *p, const char *scratch_dir);
 /* settings.c */
 preflight_check preflight_flags, preflight_tls, preflight_permissions;
 /* data.c */

@@ -82,18 +82,50 @@ static void print_json(const struct preflight *p)
     printf("%s]}\n", str_take_bytes(p->findings.arena, &out));
 }
 
-static void run_checks(struct preflight *p, const char *scratch_parent)
+struct preflight *preflight_create(struct arena *a, char **environment)
+{
+    struct preflight *p = xarena_calloc(a, 1, sizeof(*p));
+    struct config *c = &p->server.config;
+    p->environment = environment;
+    p->etcd.lock_fd = -1;
+    flag_set_init(&c->flags, flag_table);
+    c->findings = &p->findings;
+    c->log = preflight_findings_init(&p->findings);
+    if (c->log == NULL) {
+        perror("pintle preflight: memfd_create");
+        exit(severities[SEVERITY_UNCHECKED].status);
+    }
+    return p;
+}
+
+void preflight_destroy(struct preflight **p)
+{
+    etcd_member_close(&(*p)->etcd);
+    server_tls_close(&(*p)->server.tls);
+    config_deinit(&(*p)->server.config);
+    preflight_findings_deinit(&(*p)->findings);
+    *p = NULL;
+}
+
+/* The default is not /tmp, because that is often kept in memory. */
+const char *preflight_scratch_parent(const char *named)
+{
+    const char *usual = str_or(getenv("TMPDIR"), "");
+    return named[0] != '\0' ? named : usual[0] != '\0' ? usual : "/var/tmp";
+}
+
+enum err preflight_begin_scratch(const char *parent, struct file_path *out, struct err_ctx *ec)
+{
+    return janitor_begin_folder(parent, "pintle-preflight-work-", out, ec);
+}
+
+void preflight_run_checks(struct preflight *p, const char *scratch_dir)
 {
     struct preflight_findings *f = &p->findings;
-    struct err_ctx ec = {{0}};
-    struct file_path scratch;
-    if (janitor_begin_folder(scratch_parent, "pintle-preflight-work-", &scratch, &ec) != OK) {
-        preflight_add(f, SEVERITY_UNCHECKED, "name a writable --scratch-dir", "%s", ec.text);
-        return;
-    }
-    p->server.config.scratch_dir = str_copy(f->arena, scratch.text);
-    p->copy =
-        (struct member_dirs){files_join(scratch.text, "snap"), files_join(scratch.text, "wal")};
+    /* If memory runs out, the kernel should end this process and not a running etcd. */
+    (void)!file_write(f->arena, "/proc/self/oom_score_adj", slice_str("1000"), 0644);
+    p->server.config.scratch_dir = str_copy(f->arena, scratch_dir);
+    p->copy = (struct member_dirs){files_join(scratch_dir, "snap"), files_join(scratch_dir, "wal")};
     for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
         if (p->stage >= checks[i].needs) {
             f->check = checks[i].name;
@@ -104,7 +136,6 @@ static void run_checks(struct preflight *p, const char *scratch_parent)
             preflight_collect_log(f);
         }
     }
-    janitor_end();
 }
 
 /* Parses the flags one by one, and goes on after a bad one, so that all of them are reported.
@@ -147,17 +178,21 @@ static int run(struct preflight *p, int argc, char **argv)
         return 0;
     }
     bool as_json = str_eq(flag_text(flags, OPT_WRITE_OUT), "json");
-    const char *scratch = flag_is_set(flags, OPT_SCRATCH_DIR) ? flag_text(flags, OPT_SCRATCH_DIR)
-                                                              : str_or(getenv("TMPDIR"), "");
+    const char *parent = str_copy(a, preflight_scratch_parent(flag_text(flags, OPT_SCRATCH_DIR)));
     if (flag_is_set(flags, OPT_FROM_SNAPSHOT)) {
         p->snapshot = str_copy(a, flag_text(flags, OPT_FROM_SNAPSHOT));
     }
     /* Hide the command's own flags again, so that no ETCD_ variable can set them. */
     flags->n = n_server_flags;
-    /* If memory runs out, the kernel should end this process and not a running etcd. */
-    (void)!file_write(a, "/proc/self/oom_score_adj", slice_str("1000"), 0644);
-    /* The default is not /tmp, because that is often kept in memory. */
-    run_checks(p, scratch[0] != '\0' ? scratch : "/var/tmp");
+    struct err_ctx ec = {{0}};
+    struct file_path scratch;
+    if (preflight_begin_scratch(parent, &scratch, &ec) == OK) {
+        preflight_run_checks(p, scratch.text);
+        janitor_end();
+    } else {
+        preflight_add(&p->findings, SEVERITY_UNCHECKED, "name a writable --scratch-dir", "%s",
+                      ec.text);
+    }
     if (as_json) {
         print_json(p);
     } else {
@@ -168,18 +203,10 @@ static int run(struct preflight *p, int argc, char **argv)
 
 int preflight_main(int argc, char **argv, char **environment)
 {
-    struct preflight p = {.environment = environment, .etcd.lock_fd = -1};
-    struct config *c = &p.server.config;
-    flag_set_init(&c->flags, flag_table);
-    c->findings = &p.findings;
-    c->log = preflight_findings_init(&p.findings);
-    if (c->log == NULL) {
-        perror("pintle preflight: memfd_create");
-    }
-    int status = c->log != NULL ? run(&p, argc, argv) : severities[SEVERITY_UNCHECKED].status;
-    etcd_member_close(&p.etcd);
-    server_tls_close(&p.server.tls);
-    config_deinit(c);
-    preflight_findings_deinit(&p.findings);
+    struct arena *a = xarena_create(0);
+    struct preflight *p = preflight_create(a, environment);
+    int status = run(p, argc, argv);
+    preflight_destroy(&p);
+    arena_destroy(&a);
     return status;
 }

@@ -70,8 +70,9 @@ static bool holds_etcd(struct preflight *p, const struct member_dirs *dirs)
                       "%s is already Pintle's", c->data_dir);
         p->member_may_run = true;
     } else {
-        preflight_add(f, p->snapshot != NULL ? SEVERITY_WARNING : SEVERITY_OBSTACLE,
-                      "correct --data-dir, or restore a snapshot there before the start",
+        preflight_add(f, p->snapshot != NULL ? SEVERITY_UNCHECKED : SEVERITY_OBSTACLE,
+                      "give etcd's --data-dir, which its unit may set; `sudo pintle up --adopt` "
+                      "reads all settings from the running etcd",
                       "%s holds no member, so a server would start without data", c->data_dir);
     }
     return false;

@@ -34,14 +34,9 @@ struct admin admin_load(struct arena *a, const char *state_dir, const char **err
 
 static void add_variable(struct bytes *text, const char *name, const char *value)
 {
-    if (value == NULL) {
-        return;
+    if (value != NULL) {
+        env_file_add(text, name, value);
     }
-    bytes_printf(text, "ETCDCTL_%s=\"", name);
-    for (const char *c = value; *c != '\0'; c++) {
-        bytes_printf(text, "%s%c", strchr("\"\\$`", *c) != NULL ? "\\" : "", *c);
-    }
-    bytes_add_str(text, "\"\n");
 }
 
 const char *admin_text(struct arena *a, const struct admin *admin)
@@ -49,11 +44,11 @@ const char *admin_text(struct arena *a, const struct admin *admin)
     struct bytes text = {0};
     bytes_add_str(&text,
                   "# pintlectl and `pintle up` on this host reach the cluster with these.\n");
-    add_variable(&text, "CACERT", admin->tls.ca_file);
-    add_variable(&text, "CERT", admin->tls.cert_file);
-    add_variable(&text, "KEY", admin->tls.key_file);
-    add_variable(&text, "USER", admin->user);
-    add_variable(&text, "PASSWORD", admin->password);
+    add_variable(&text, "ETCDCTL_CACERT", admin->tls.ca_file);
+    add_variable(&text, "ETCDCTL_CERT", admin->tls.cert_file);
+    add_variable(&text, "ETCDCTL_KEY", admin->tls.key_file);
+    add_variable(&text, "ETCDCTL_USER", admin->user);
+    add_variable(&text, "ETCDCTL_PASSWORD", admin->password);
     return str_take_bytes(a, &text);
 }
 

@@ -6,19 +6,9 @@
 
 /* --- before --- */
 
-void host_check_restart(struct host *h)
+void host_check_quorum_without(struct host *h, const struct target *cluster,
+                               const struct known_member *self)
 {
-    if (!h->is_service || flag_yes(&h->flags, OPT_FORCE) || !host_has_changes(h) ||
-        !host_service_has_process(h)) {
-        return;
-    }
-    const struct target *cluster =
-        ask_quorum_of(h, ask_urls_of(h, h->record.members), h->record.cluster_id);
-    const struct known_member *self =
-        cluster != NULL ? host_record_find(cluster->members, h->record.member_id) : NULL;
-    if (self == NULL) {
-        return;
-    }
     struct restart_facts facts = {.is_voter = str_in(self->client_url, cluster->voter_urls),
                                   .n_voters = cluster->n_voters};
     const char *const *missing = NULL;
@@ -39,6 +29,21 @@ void host_check_restart(struct host *h)
             facts.n_others_ready, facts.n_voters,
             missing != NULL ? "mend or remove " : "add a voter",
             str_join(h->arena, missing, " and "));
+    }
+}
+
+void host_check_restart(struct host *h)
+{
+    if (!h->is_service || flag_yes(&h->flags, OPT_FORCE) || !host_has_changes(h) ||
+        !host_service_has_process(h)) {
+        return;
+    }
+    const struct target *cluster =
+        ask_quorum_of(h, ask_urls_of(h, h->record.members), h->record.cluster_id);
+    const struct known_member *self =
+        cluster != NULL ? host_record_find(cluster->members, h->record.member_id) : NULL;
+    if (self != NULL) {
+        host_check_quorum_without(h, cluster, self);
     }
 }
 

@@ -22,15 +22,18 @@ static const struct command {
      "Makes this host a member of a store with TLS, authentication, compression, compaction and\n"
      "backups. It starts a new cluster, or joins one. On a member, it applies the flags that you\n"
      "give, and takes the cluster's shared settings. It never deletes data.\n"
+     "With --adopt, it takes over a running etcd instead, and clients see no change.\n"
      "As root on a host with systemd, it starts the service. Otherwise, or with a\n--data-dir "
      "below /home, /root or /tmp, it runs in the "
      "foreground.\n\n"
      "Examples:\n"
      "  sudo pintle up\n"
-     "  ssh a sudo pintle invite | sudo pintle up --join -\n",
+     "  ssh a sudo pintle invite | sudo pintle up --join -\n"
+     "  sudo pintle up --adopt --user root --apply\n",
      up_run,
      0,
-     {up_own_flags, up_member_flags, up_shared_flags, up_admin_flags, up_place_flags}},
+     {up_own_flags, up_adopt_flags, up_member_flags, up_shared_flags, up_admin_flags,
+      up_place_flags}},
     {"invite",
      "[flags]",
      "Prints an invitation for other hosts. It holds the keys of the CAs, so whoever has it is\n"

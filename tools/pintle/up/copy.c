@@ -8,6 +8,15 @@
 bool host_follow_copy(struct host *h, uint64_t *ask_at_ms, uint64_t *end_ms)
 {
     uint64_t now_ms = clock_now_ms(clock_real());
+    const struct flag_value *timeout = flag(&h->flags, OPT_TIMEOUT);
+    if (h->on_failure != NULL) { /* an adoption, whose member may first convert its data */
+        if (!timeout->changed && host_has_etcds_data(h)) {
+            *end_ms = now_ms + (uint64_t)timeout->number / 1000000u;
+        } else if (now_ms >= *end_ms) {
+            host_fail(h, "the member is not ready in time.%s", host_journal(h, HOST_UNIT));
+        }
+        return true;
+    }
     bool is_late = now_ms >= *end_ms;
     *ask_at_ms = *ask_at_ms != 0 ? *ask_at_ms : now_ms + FIRST_ASK_MS;
     if (now_ms < *ask_at_ms && !is_late) {
@@ -19,7 +28,6 @@ bool host_follow_copy(struct host *h, uint64_t *ask_at_ms, uint64_t *end_ms)
         ask_joining(h, cluster != NULL ? ask_leaders_page(h, cluster) : NULL, h->record.member_id);
     now_ms = clock_now_ms(clock_real());
     *ask_at_ms = now_ms + ASK_EVERY_MS;
-    const struct flag_value *timeout = flag(&h->flags, OPT_TIMEOUT);
     if (joining.state == JOINING_COPYING && is_late && timeout->changed) {
         host_fail(h,
                   "the member is still copying the store: %s. It goes on by itself, and `pintle "

@@ -77,6 +77,14 @@ bool restart_costs_quorum(const struct restart_facts *f)
     return f->is_voter && f->n_voters > 1 && f->n_others_ready <= f->n_voters / 2;
 }
 
+int64_t adoption_quota(int64_t quota_bytes, int64_t needed_bytes)
+{
+    while (quota_bytes < needed_bytes) {
+        quota_bytes = quota_bytes <= INT64_MAX / 2 ? 2 * quota_bytes : INT64_MAX;
+    }
+    return quota_bytes;
+}
+
 /* Whether the host's store is of the target's history. Equal cluster ids do not prove that, because
  * --force-new-cluster keeps the id and begins a new history. A store whose history has no name yet
  * has the cluster's id in its place, and matches any history of that cluster. */

@@ -83,6 +83,12 @@ struct restart_facts {
 /* A sole voter is exempt, because it could never be changed otherwise. */
 bool restart_costs_quorum(const struct restart_facts *f);
 
+/* --- up --adopt --- */
+
+/* `quota_bytes`, doubled until it reaches `needed_bytes`. So hosts whose stores differ a little still
+ * get the same quota. */
+int64_t adoption_quota(int64_t quota_bytes, int64_t needed_bytes);
+
 /* --- up --join --- */
 
 /* A cluster that has just answered a linearizable read, and so has a quorum. */

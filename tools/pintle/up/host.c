@@ -33,6 +33,11 @@ _Noreturn void host_fail(struct host *h, const char *fmt, ...)
     (void)fprintf(stderr, "Error: %s\n", text);
     janitor_end();
     way_withdraw(h);
+    void (*on_failure)(struct host *) = h->on_failure;
+    h->on_failure = NULL;
+    if (on_failure != NULL) {
+        on_failure(h);
+    }
     host_resume(h);
     (void)host_report(h, text); /* the status says that it has failed */
     exit(1);
@@ -169,6 +174,10 @@ static void close_directory(const struct host *h, const char *path)
 void host_lock(struct host *h)
 {
     h->is_service = h->is_system && has_service(h);
+    h->is_adopted = h->is_service && files_exist(HOST_ADOPTED);
+    if (h->is_service && !h->is_adopting && files_exist(HOST_ADOPTING)) {
+        host_fail(h, "`pintle up --adopt` was interrupted on this host. Repeat that command.");
+    }
     host_provide_directory(h, h->state_dir);
     int fd = open(h->state_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool is_absent = fd < 0 && errno == ENOENT && h->is_dry_run;
@@ -257,6 +266,13 @@ struct local_data host_read_data(struct host *h)
     }
     return (struct local_data){id.cluster_id != 0 ? DATA_MEMBER : DATA_FOREIGN, id.cluster_id,
                                id.member_id, history};
+}
+
+bool host_has_etcds_data(struct host *h)
+{
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, h->data_dir, host_setting(h, OPT_WAL_DIR));
+    return contents_are_etcds(contents_read(&dirs));
 }
 
 void host_commit_data(struct host *h, const struct local_data *old)

@@ -23,6 +23,10 @@
 #define HOST_UNIT "pintle.service"
 #define HOST_JOURNAL "`sudo journalctl -eu pintle`"
 #define HOST_JOIN_COMMAND "ssh MEMBER sudo pintle invite | sudo pintle up --join -"
+/* On an adopted host, this file lets the service start, and keeps the old unit from starting. It has
+ * the second name before that switch, and while the host is being given back. */
+#define HOST_ADOPTED SYSTEM_SETTINGS_DIR "/adopted"
+#define HOST_ADOPTING SYSTEM_SETTINGS_DIR "/adopting"
 
 /* The learner that a join has asked the cluster to add. */
 struct added_learner {
@@ -43,6 +47,9 @@ struct host {
 
     bool is_system;  /* the paths are those of the packaged service */
     bool is_service; /* systemd runs the member; otherwise this process executes the server */
+    bool is_adopted; /* the data directory is the operator's, and keeps its owner */
+    bool has_user;   /* `user` is known */
+    struct file_owner user; /* of the service */
     const char *state_dir, *data_dir;
     const char *settings_file;  /* `up` writes this one */
     const char *overrides_file; /* the operator writes this one */
@@ -70,12 +77,15 @@ struct host {
     int claim_fd;
     struct added_learner added; /* host_fail removes it again (way.h) */
 
-    const char *unit; /* the service's unit with its drop-ins, once a trial has needed it */
+    const char *unit;    /* the service's unit with its drop-ins, once a trial has needed it */
+    const char *drop_in; /* trials add this one, which an adoption has not written yet; or NULL */
     unsigned n_trials;
-    const char *checked_settings; /* the text that host_check_needs has passed */
-    struct host_record former;    /* the record as host_lock has found it */
-    bool has_written;             /* host_write_state has run */
-    const char *undone;           /* why the change was taken back; host_fail appends it */
+    const char *checked_settings;       /* the text that host_check_needs has passed */
+    struct host_record former;          /* the record as host_lock has found it */
+    bool has_written;                   /* host_write_state has run */
+    const char *undone;                 /* why the change was taken back; host_fail appends it */
+    bool is_adopting;                   /* the command is `up --adopt` */
+    void (*on_failure)(struct host *h); /* host_fail calls it once, behind its message; or NULL */
 
     bool is_dry_run;
     const char *change; /* the first thing that the command has changed; NULL: nothing so far */
@@ -102,6 +112,7 @@ void host_open(struct host *h);
  * executes the server. A removed host that still has its keys erases them here. */
 void host_lock(struct host *h);
 struct local_data host_read_data(struct host *h);
+bool host_has_etcds_data(struct host *h);
 /* Read the invitation in a file, or on standard input for "-". */
 struct host_record host_read_invitation(struct host *h, const char *path);
 /* Choose h->cas. These are the host's own CAs, unless it has none, or the CAs of `invitation` are
@@ -183,6 +194,9 @@ void host_check_needs(struct host *h);
 /* The last check of `up` on a member: fail if its changes need a restart that would cost the cluster
  * its quorum, unless --force is given. */
 void host_check_restart(struct host *h);
+/* Fail unless the other voters of the cluster keep a quorum while `self` is stopped. */
+void host_check_quorum_without(struct host *h, const struct target *cluster,
+                               const struct known_member *self);
 /* The started member has exited. Undo this command's change of its settings, start it, and fail. */
 _Noreturn void host_handle_exit(struct host *h);
 
@@ -218,6 +232,8 @@ bool host_follow_copy(struct host *h, uint64_t *ask_at_ms, uint64_t *end_ms);
 
 /* The value that the server will get for this flag, after the operator's overrides, or "". */
 const char *host_setting(const struct host *h, const struct flag_key *key);
+/* Change one of h->settings. It fails for a value that the file cannot hold. */
+void host_set(struct host *h, const char *name, const char *value);
 /* The first URL of such a setting. */
 const char *host_url(struct host *h, const struct flag_key *key);
 const char *const *host_read_settings(struct host *h, const char *path, bool *has_lines);
@@ -326,6 +342,7 @@ void host_forget_restore(struct host *h);
 /* --- the commands --- */
 
 void up_run(struct host *h);
+void up_adopt_run(struct host *h);
 void up_join_run(struct host *h);
 void up_invite_run(struct host *h);
 void up_restore_run(struct host *h);

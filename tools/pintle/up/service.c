@@ -41,14 +41,16 @@ const char *host_systemctl(struct host *h, const char *const *words)
 static const char *const *service_state(struct host *h)
 {
     const char *text = NULL;
-    (void)!ask_program(
-        h, STRINGS("systemctl", "show", "-p", "MainPID,Result,ActiveState,Job", HOST_UNIT), &text);
+    (void)!ask_program(h, STRINGS("systemctl", "show", "-p", "Result,ActiveState,Job", HOST_UNIT),
+                       &text);
     return str_split(h->arena, text, '\n');
 }
 
 bool host_service_has_process(struct host *h)
 {
-    return !str_eq(str_or(setting_in(service_state(h), "MainPID"), "0"), "0");
+    /* Silence is no answer here, because a "no" would skip the check of the quorum. */
+    const char *const *question = STRINGS("systemctl", "show", "-p", "MainPID", HOST_UNIT);
+    return !str_starts(host_systemctl(h, question), "MainPID=0\n");
 }
 
 const char *host_journal(struct host *h, const char *unit)
@@ -110,8 +112,8 @@ void host_refuse_foreign_settings(struct host *h)
     if (file != NULL) {
         host_fail(h,
                   "%s has settings that `pintle up` did not make. Take them out, and add those "
-                  "that you still want afterwards. To run a member that you have set up by hand, "
-                  "use `systemctl start pintle`.",
+                  "that you still want afterwards. To take over a member that runs with them, use "
+                  "`pintle up --adopt`.",
                   file);
     }
 }
@@ -295,7 +297,9 @@ void host_start(struct host *h, const char *next_steps)
     swap_close(&h->swap);
     h->has_stopped_service = false;
     host_aim_at_member(h);
-    host_print_choices(h);
+    if (!h->is_adopting) { /* the plan has said what changes */
+        host_print_choices(h);
+    }
     if (!h->is_service) {
         host_forget_restore(h);
         become_server(h, next_steps);

@@ -16,15 +16,28 @@
 #include "recovery/migrate/layout.h"
 #include "tools/pintle/up/host.h"
 
-#define SERVICE_USER "pintle"
-
-static const struct passwd *find_user(struct host *h)
+/* An adoption gives the service the old unit's user, so systemd is asked. */
+static struct file_owner find_user(struct host *h)
 {
-    const struct passwd *user = getpwnam(SERVICE_USER);
-    if (user == NULL) {
-        host_fail(h, "there is no user " SERVICE_USER "; create it with `systemd-sysusers`");
+    if (h->has_user) {
+        return h->user;
     }
-    return user;
+    const char *const *facts = str_split(
+        h->arena, host_systemctl(h, STRINGS("systemctl", "show", "-p", "User,Group", HOST_UNIT)),
+        '\n');
+    const char *name = str_or(setting_in(facts, "User"), "");
+    const char *group_name = str_or(setting_in(facts, "Group"), "");
+    const struct passwd *user = name[0] != '\0' ? getpwnam(name) : getpwuid(0);
+    const struct group *group = getgrnam(group_name);
+    int64_t uid = user != NULL ? user->pw_uid : 0;
+    int64_t gid = group != NULL ? group->gr_gid : user != NULL ? user->pw_gid : 0;
+    if (user == NULL && !str_to_int(name, &uid)) {
+        host_fail(h, "there is no user %s; create it with `systemd-sysusers`", name);
+    }
+    (void)str_to_int(group_name, &gid); /* a name leaves it as it is */
+    h->user = (struct file_owner){(uid_t)uid, (gid_t)gid, 0};
+    h->has_user = true;
+    return h->user;
 }
 
 void host_write_as_root(const struct host *h)
@@ -40,12 +53,12 @@ void host_write_as_service(struct host *h)
     if (!h->is_service) {
         return;
     }
-    const struct passwd *user = find_user(h);
+    const struct file_owner user = find_user(h);
     /* Drop root's supplementary groups. A user namespace may forbid that, but then the process has
      * no groups that matter. */
     (void)!setgroups(0, NULL);
-    (void)setfsgid(user->pw_gid);
-    (void)setfsuid(user->pw_uid);
+    (void)setfsgid(user.group);
+    (void)setfsuid(user.user);
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct rights[_LINUX_CAPABILITY_U32S_3];
     if (syscall(SYS_capget, &header, rights) == 0) {
@@ -73,7 +86,8 @@ void host_make_directory(struct host *h, const char *path, mode_t mode)
 void host_refuse_other_files(struct host *h)
 {
     const char *path = h->data_dir, *error = NULL;
-    STRINGS_EACH (name, files_owner(path).user == 0 ? file_list(h->arena, path, &error) : NULL) {
+    bool is_checked = !h->is_adopted && files_owner(path).user == 0;
+    STRINGS_EACH (name, is_checked ? file_list(h->arena, path, &error) : NULL) {
         if (!str_starts(*name, LAYOUT_MEMBER) && !str_starts(*name, "MOVING-") &&
             !str_in(*name,
                     STRINGS(LAYOUT_LOCK, LAYOUT_NOTICE, LAYOUT_BACKUPS, LAYOUT_LOST_FOUND))) {
@@ -88,6 +102,9 @@ void host_refuse_other_files(struct host *h)
 
 void host_provide_directory(struct host *h, const char *path)
 {
+    if (h->is_adopted && str_eq(path, h->data_dir) && files_exist(path)) {
+        return;
+    }
     host_write_as_root(h);
     if (h->is_service && str_eq(path, h->data_dir)) {
         host_refuse_other_files(h);
@@ -96,8 +113,7 @@ void host_provide_directory(struct host *h, const char *path)
         host_make_directory(h, path, 0700);
     }
     if (h->is_service && !h->is_dry_run) {
-        const struct passwd *user = find_user(h);
-        host_check(h, files_give(path, (struct file_owner){user->pw_uid, user->pw_gid, 0}, &h->ec));
+        host_check(h, files_give(path, find_user(h), &h->ec));
     }
     host_write_as_service(h);
 }
@@ -120,7 +136,7 @@ void host_provide_backups(struct host *h)
 {
     const char *path = host_setting(h, OPT_SNAPSHOT_DIR);
     if (path[0] != '\0' && host_may_take_backups(h, path)) {
-        if (h->is_service && files_owner(path).user == 0) {
+        if (h->is_service && (!files_exist(path) || files_owner(path).user != find_user(h).user)) {
             host_change(h, "prepare the directory of backups");
         }
         host_provide_directory(h, path);

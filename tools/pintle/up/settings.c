@@ -39,6 +39,11 @@ static void set(struct host *h, const char *name, const char *value)
     h->settings = setting_with(h->arena, h->settings, name, value);
 }
 
+void host_set(struct host *h, const char *name, const char *value)
+{
+    set(h, name, value);
+}
+
 const char *host_setting(const struct host *h, const struct flag_key *key)
 {
     return str_or(setting_in(h->overrides, key->name),

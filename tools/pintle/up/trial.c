@@ -22,13 +22,9 @@ static const char *check_readable(struct arena *a, const char *path)
 static const char *find_obstacle(struct arena *a, const char *state_dir, char **environment,
                                  bool is_start)
 {
-    struct preflight *p = xarena_calloc(a, 1, sizeof(*p));
+    struct preflight *p = preflight_create(a, environment);
     struct config *c = &p->server.config;
-    p->environment = environment;
     p->member_may_run = true;
-    flag_set_init(&c->flags, flag_table);
-    c->findings = &p->findings;
-    c->log = preflight_findings_init(&p->findings);
     c->scratch_dir = str_copy(a, state_dir);
     preflight_flags(p);
     if (is_start && p->stage == STAGE_CONFIGURED) {
@@ -49,8 +45,7 @@ static const char *find_obstacle(struct arena *a, const char *state_dir, char **
             obstacle = check_readable(a, path);
         }
     }
-    config_deinit(c);
-    preflight_findings_deinit(&p->findings);
+    preflight_destroy(&p);
     return str_or(obstacle, "");
 }
 

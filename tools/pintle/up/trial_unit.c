@@ -43,7 +43,8 @@ static const char *copy_unit(struct host *h, const char *settings_file, const ch
         h->unit = host_systemctl(h, STRINGS("systemctl", "cat", HOST_UNIT));
     }
     struct bytes copy = {0};
-    STRINGS_EACH (raw, str_split(a, h->unit, '\n')) {
+    STRINGS_EACH (raw,
+                  str_split(a, str_printf(a, "%s\n%s", h->unit, str_or(h->drop_in, "")), '\n')) {
         const char *line = str_trim(a, *raw);
         STRINGS_EACH (word, str_starts(line, "ExecStart=") ? str_split(a, line, ' ') : NULL) {
             *program = str_ends(*word, "/pintle") ? strchr(*word, '/') : *program;

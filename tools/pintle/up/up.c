@@ -5,7 +5,7 @@
 #include "tools/pintle/up/draft.h"
 
 #define BY_HAND                                                                                    \
-    "To run a member that you have set up by hand, use `systemctl start pintle` or `pintle`."
+    "To take over a running member of etcd, or one that you have set up by hand, add --adopt."
 
 bool host_has_backups(struct host *h)
 {
@@ -157,8 +157,19 @@ static bool check_flags(struct host *h)
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_NEW_CAS, OPT_CAS_FROM, OPT_DROP_OLD_CAS)) {
         n_ca_flags += flag(&h->flags, *key)->changed;
     }
-    if (n_ca_flags + joins + flag(&h->flags, OPT_ERASED)->changed > 1) {
-        host_fail(h, "give only one of --join, --new-cas, --cas-from, --drop-old-cas and --erased");
+    bool adopts = flag_yes(&h->flags, OPT_ADOPT);
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_APPLY, OPT_UNDO, OPT_FINISH, OPT_UNIT, OPT_SCRATCH_DIR)) {
+        if (!adopts && flag(&h->flags, *key)->changed) {
+            host_fail(h, "--%s needs --adopt", (*key)->name);
+        }
+    }
+    if (flag_yes(&h->flags, OPT_UNDO) && flag_yes(&h->flags, OPT_FINISH)) {
+        host_fail(h, "give only one of --undo and --finish");
+    }
+    if (n_ca_flags + joins + adopts + flag(&h->flags, OPT_ERASED)->changed > 1) {
+        host_fail(
+            h,
+            "give only one of --adopt, --join, --new-cas, --cas-from, --drop-old-cas and --erased");
     }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD, OPT_FOUND)) {
         if (!joins && flag(&h->flags, *key)->changed) {
@@ -179,6 +190,10 @@ void up_run(struct host *h)
     bool changes_cas = check_flags(h);
     if (flag(&h->flags, OPT_JOIN)->changed) {
         up_join_run(h);
+        return;
+    }
+    if (flag_yes(&h->flags, OPT_ADOPT)) {
+        up_adopt_run(h);
         return;
     }
     if (flag(&h->flags, OPT_ERASED)->changed) {

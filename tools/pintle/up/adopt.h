@@ -1,0 +1,67 @@
+/* adopt.h - the parts of `pintle up --adopt`.
+ *
+ * What        The *old member* is the etcd, or the Pintle that was set up by hand, whose place the
+ *             service takes. README.md has the order of the steps, and why each is safe.
+ * Callers     adopt.c.
+ * Thread      main.
+ * Errors      as in host.h.
+ */
+#ifndef TOOLS_PINTLE_UP_ADOPT_H
+#define TOOLS_PINTLE_UP_ADOPT_H
+
+#include "tools/pintle/up/host.h"
+
+/* What a later command must know of the old member. It is the content of HOST_ADOPTED. */
+struct old_unit {
+    const char *name;
+    bool is_etcd;
+    int64_t quota_bytes;
+};
+
+/* The old member's process. */
+struct old_process {
+    pid_t pid;
+    const char *unit, *directory; /* the working directory */
+    const char *store;            /* the file that it has open */
+    const char *const *words, *const *variables;
+    const char *const *groups;
+    struct file_owner user;
+    int64_t started_ms; /* by the wall clock */
+};
+
+/* --- adopt_process.c --- */
+
+/* Find this host's one running member, or that of --unit. It must be a service of its own. */
+struct old_process adopt_find_process(struct host *h);
+
+/* --- adopt_settings.c --- */
+
+/* The settings with which the service does what the process does, as far as clients can tell. */
+const char *const *adopt_read_settings(struct host *h, const struct old_process *old);
+
+/* --- adopt_preflight.c --- */
+
+/* Run the preflight on a snapshot of the etcd at `url`, and fail unless it is ready. Returns the
+ * quota that the converted store needs, or 0 if `quota_bytes` leaves it room. */
+int64_t adopt_preflight(struct host *h, const struct old_process *old, const char *url,
+                        int64_t quota_bytes);
+
+/* --- adopt_units.c --- */
+
+/* The drop-in with which HOST_UNIT runs as the old unit did. */
+const char *adopt_drop_in(struct host *h, const struct old_process *old);
+/* The content of HOST_ADOPTED or HOST_ADOPTING. Its name is NULL if there is no such file. */
+struct old_unit adopt_read_unit(struct host *h, const char *path);
+/* Write the drop-ins and HOST_ADOPTING. The old member stays the one that a boot would start. */
+void adopt_prepare_units(struct host *h, const struct old_process *old, struct old_unit unit);
+/* Make the service the one that may start, or else the old unit. Nothing is started or stopped. */
+void adopt_switch(struct host *h, struct old_unit unit, bool to_service);
+/* For a member that was set up by hand in HOST_UNIT itself: take its settings out of the unit and
+ * of the overrides file. It does nothing if that is done. */
+void adopt_take_over_unit(struct host *h);
+/* `verb` is "enable" or "disable". The change is durable. */
+void adopt_set_enabled(struct host *h, const char *verb, const char *unit);
+/* After adopt_switch back to the old unit: remove all that the adoption has written. */
+void adopt_remove_files(struct host *h, struct old_unit unit);
+
+#endif
