@@ -34,7 +34,7 @@ static void copy_settings(struct host *h, struct config *c)
     struct arena *a = h->arena;
     for (const struct flag *f = flag_table; f->name != NULL; f++) {
         const struct flag_value *v = flag_by_name(&c->flags, f->name);
-        const char *text = str_or(v->text, "");
+        const char *text = f->kind == FLAG_BOOL ? shared_flag_text(a, f, v) : str_or(v->text, "");
         /* `up` would give the first two other defaults, and would choose the others itself. */
         bool is_needed =
             str_in(f->name, STRINGS(OPT_COMPRESS_VALUES->name, OPT_AUTO_COMPACTION_RETENTION->name,

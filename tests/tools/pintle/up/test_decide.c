@@ -372,6 +372,16 @@ static void a_restart_needs_a_majority_of_other_voters(void **state)
     }
 }
 
+static void an_adoption_doubles_the_quota_until_it_fits(void **state)
+{
+    (void)state;
+    assert_int_equal(adoption_quota(100, 0), 100);
+    assert_int_equal(adoption_quota(100, 100), 100);
+    assert_int_equal(adoption_quota(100, 101), 200);
+    assert_int_equal(adoption_quota(100, 401), 800);
+    assert_int_equal(adoption_quota(INT64_MAX / 2 + 1, INT64_MAX), INT64_MAX);
+}
+
 /* A letter for each host: silent, blank, founder, begun (g) or member. This host's is a capital. */
 static enum founding_verdict verdict_of(const char *letters)
 {
@@ -421,6 +431,7 @@ static void a_host_founds_only_if_all_others_are_blank(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_adoption_doubles_the_quota_until_it_fits),
         cmocka_unit_test(up_in_each_state),
         cmocka_unit_test(a_restart_needs_a_majority_of_other_voters),
         cmocka_unit_test(a_join_in_each_state),
