@@ -18,11 +18,12 @@ nav:
   - The store:
       - Set-up:
           - Set up a cluster: operations.md
+          - Adopt a running etcd: adopt.md
           - Addresses, DNS names and NAT: addresses.md
           - Ansible, Terraform and cloud-init: automation.md
           - Set up by hand: by-hand.md
           - Helm chart: chart.md
-          - Migrate from etcd: migrate.md
+          - Migrate by hand: migrate.md
           - Security: security.md
           - Monitoring: monitoring.md
       - Use the store: use.md
