@@ -12,12 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     STRINGS_EACH (variable, file.variables) {
         const char *value = strchr(*variable, '=') + 1;
         struct bytes quoted = {0};
-        bytes_printf(&quoted, "%.*s\"", (int)(value - *variable), *variable);
-        for (const char *c = value; *c != '\0'; c++) {
-            bytes_add_str(&quoted, *c == '"' || *c == '\\' ? "\\" : "");
-            bytes_add(&quoted, c, 1);
-        }
-        bytes_add_str(&quoted, "\"\n");
+        env_file_add(&quoted, str_of_slice(a, slice_of(*variable, (size_t)(value - 1 - *variable))),
+                     value);
         const struct env_file again = env_file_parse(a, slice_str(str_take_bytes(a, &quoted)));
         ASSERT(again.problem == NULL);
         ASSERT(str_eq(again.variables[0], *variable));
