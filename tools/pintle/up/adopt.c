@@ -19,6 +19,7 @@
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/certificates.h"
 
 #define COMMAND "sudo pintle up --adopt"
 
@@ -452,6 +453,10 @@ void up_adopt_run(struct host *h)
             host_fail(h, "an adoption keeps the member's own settings, so it takes no --%s",
                       (*key)->name);
         }
+    }
+    if (certificates_are_given(h)) {
+        host_fail(h,
+                  "an adoption keeps the member's own TLS settings, so it takes no flag for them");
     }
     h->is_dry_run |= !flag_yes(&h->flags, OPT_APPLY);
     h->is_adopting = true;

@@ -22,12 +22,17 @@
 #include "tools/pintle/own_address.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
+#include "tools/pintle/up/certificates.h"
 
 #define CONNECT_MS 3000u
 #define CALL_MS 8000u /* longer than a member waits for a proposal */
 #define STATUS_MS 2000u
 #define PAGE_MS 60000u /* the leader's page may share a thin link with a copy */
 #define PAGE_SILENT_S 10
+#define NO_INSIGHT "unknown service" /* begins etcd's answer to a call that only Pintle has */
+#define CREDENTIALS_ADVICE                                                                         \
+    "If the members refuse this host, give an administrator's --cacert, --cert and --key, or "     \
+    "--user."
 #define EXPIRED " expired" /* is in the error, whichever side has refused a certificate's dates */
 
 /* Makes one call on a new connection. It uses no arena, so it may run on any thread. ERR_PERM means
@@ -137,8 +142,8 @@ static void *ask_tcp(void *arg)
     return NULL;
 }
 
-/* A whole request spares the member the warning about a broken handshake. A port that refuses the
- * certificate is open too, since the operator may have narrowed the names that it accepts. */
+/* A whole request spares the member the warning about a broken handshake. ERR_PERM means that the
+ * port is open, and that the request has failed all the same. */
 static void *ask_peer_port(void *arg)
 {
     struct question *q = arg;
@@ -149,6 +154,8 @@ static void *ask_peer_port(void *arg)
     if (code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT ||
         code == CURLE_COULDNT_RESOLVE_HOST) {
         q->result = err_set(&q->why, ERR_IO, "%s", curl_easy_strerror(code));
+    } else if (code != CURLE_OK && str_starts(q->url, "https:")) {
+        q->result = err_set(&q->why, ERR_PERM, "%s", curl_easy_strerror(code));
     }
     return NULL;
 }
@@ -201,8 +208,13 @@ const bool *ask_who_listens(struct host *h, const char *const *urls)
 
 const struct answer *ask_peer_ports(struct host *h, const char *const *urls)
 {
-    if (h->peer_tls.cert_file == NULL) {
-        ASSERT(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK); /* before the threads */
+    ASSERT(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK); /* before the threads */
+    /* The operator's certificate is the one that the member will show, so a refusal counts. One that
+     * is issued here may only lack a name to which the operator has narrowed the port. */
+    bool is_members_own = host_has_operators_tls(h);
+    if (is_members_own) {
+        h->peer_tls = certificates_for_peers(h);
+    } else if (h->peer_tls.cert_file == NULL) {
         const struct authorities by_peer_ca = {.client = h->cas.peer};
         host_check(h, keys_issue_root(h->arena, &by_peer_ca, &h->peer_tls, &h->ec));
     }
@@ -210,8 +222,11 @@ const struct answer *ask_peer_ports(struct host *h, const char *const *urls)
     const struct question *all = run_each(h, &h->peer_tls, urls, ask_peer_port);
     struct answer *answers = xarena_calloc(h->arena, n + 1, sizeof(*answers));
     for (size_t i = 0; i < n; i++) {
-        answers[i] =
-            (struct answer){.url = urls[i], .error = all[i].result != OK ? all[i].why.text : NULL};
+        bool is_refused = all[i].result == ERR_PERM && is_members_own;
+        answers[i] = (struct answer){
+            .url = urls[i],
+            .is_refused = is_refused,
+            .error = all[i].result == ERR_IO || is_refused ? all[i].why.text : NULL};
     }
     return answers;
 }
@@ -256,7 +271,7 @@ static enum err describe(struct host *h, const struct answer *voter, struct targ
                  &etcdserverpb__auth_role_list_response__descriptor, &roles) != OK ||
         (ask_call(h, voter->url, "Insight/Timeline", NULL, &pintlepb__timeline_response__descriptor,
                   &timeline) != OK &&
-         !str_starts(h->ec.text, "unknown service"))) { /* etcd names no history */
+         !str_starts(h->ec.text, NO_INSIGHT))) { /* etcd names no history */
         return ERR_IO;
     }
     const char **names = xarena_calloc(h->arena, roles->n_roles + 1, sizeof(*names));
@@ -357,6 +372,17 @@ const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint
     return NULL;
 }
 
+const char *ask_for_etcd(struct host *h, const struct known_member *members)
+{
+    for (const struct answer *m = ask_each(h, ask_urls_of(h, members)); m->url != NULL; m++) {
+        if (m->status != NULL && ask_call(h, m->url, "Insight/Timeline", NULL, NULL, NULL) != OK &&
+            str_starts(h->ec.text, NO_INSIGHT)) {
+            return m->url;
+        }
+    }
+    return NULL;
+}
+
 /* Members at other addresses could not have reached one at a shared address. So in a list with any of
  * those, this host's address is that of the member which it replaces. */
 const char *ask_explain_own_address(struct host *h, const char *const *urls)
@@ -383,6 +409,10 @@ const char *ask_explain_own_address(struct host *h, const char *const *urls)
  * So one that has expired shows that two clocks are weeks apart. */
 static const char *explain_refusal(struct host *h, const char *problems)
 {
+    if (host_has_operators_tls(h)) {
+        return "this host and the members do not accept each other's certificates. Give the "
+               "--cacert, --cert and --key with which pintlectl reaches these addresses.";
+    }
     if (strstr(problems, EXPIRED) != NULL) {
         char date[TIMESTAMP_BYTES];
         (void)timestamp_format((int64_t)(clock_wall_ns(clock_real()) / 1000u), TIMESTAMP_SECONDS,
@@ -420,9 +450,10 @@ struct target ask_target(struct host *h, const char *const *urls)
         }
         if (is_late) {
             bool is_new = h->record.phase != PHASE_MEMBER && !s.has_status;
-            host_fail(h, "no member with a quorum answers%s.%s%s%s",
+            host_fail(h, "no member with a quorum answers%s.%s%s%s%s",
                       h->change == NULL ? ", so nothing was changed" : " any more", s.problems,
-                      is_new ? explain_silence(h, urls) : "", host_moved_advice(h));
+                      is_new ? explain_silence(h, urls) : "", host_moved_advice(h),
+                      host_has_operators_tls(h) ? "\n" CREDENTIALS_ADVICE : "");
         }
         (void)poll(NULL, 0, ASK_PAUSE_MS);
     }

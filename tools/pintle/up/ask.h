@@ -41,7 +41,8 @@ const bool *ask_who_listens(struct host *h, const char *const *urls);
 /* Ask all URLs for their status. The answers are in the order of `urls`, and one with a NULL url
  * ends the list. */
 const struct answer *ask_each(struct host *h, const char *const *urls);
-/* The same for peer URLs. An answer has no status, and its error is NULL if the port is open. */
+/* The same for peer URLs. An answer has no status, and its error is NULL if the port is open, and
+ * accepts the operator's certificate. */
 const struct answer *ask_peer_ports(struct host *h, const char *const *urls);
 bool ask_is_under_repair(const Etcdserverpb__StatusResponse *status);
 
@@ -60,6 +61,8 @@ const struct target *ask_quorum_of(struct host *h, const char *const *urls, uint
 struct target ask_target(struct host *h, const char *const *urls);
 /* The same for this host's own cluster. */
 struct target ask_own_cluster(struct host *h);
+/* The client URL of one of these members that answers as etcd, or NULL. */
+const char *ask_for_etcd(struct host *h, const struct known_member *members);
 /* A paragraph for an error, if all these URLs of other members lead to this host; else NULL. */
 const char *ask_explain_own_address(struct host *h, const char *const *urls);
 

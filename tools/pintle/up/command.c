@@ -29,15 +29,19 @@ static const struct command {
      "Examples:\n"
      "  sudo pintle up\n"
      "  ssh a sudo pintle invite | sudo pintle up --join -\n"
-     "  sudo pintle up --adopt --user root --apply\n",
+     "  sudo pintle up --adopt --user root --apply\n"
+     "  sudo pintle up --cert-file a.crt --key-file a.key --trusted-ca-file ca.crt \\\n"
+     "    --peer-cert-file p.crt --peer-key-file p.key --peer-trusted-ca-file peer-ca.crt \\\n"
+     "    --cert admin.crt --key admin.key\n",
      up_run,
      0,
-     {up_own_flags, up_adopt_flags, up_member_flags, up_shared_flags, up_admin_flags,
+     {up_own_flags, up_adopt_flags, up_member_flags, up_shared_flags, up_tls_flags, up_admin_flags,
       up_place_flags}},
     {"invite",
      "[flags]",
      "Prints an invitation for other hosts. It holds the keys of the CAs, so whoever has it is\n"
      "root until they are replaced. Keep one in a safe place, for a restore on a blank host.\n"
+     "A cluster with your own certificates has no such keys, and invites no application.\n"
      "With --user, it writes the files for an application instead. To revoke those, delete the "
      "user.\n\n"
      "Examples:\n"
@@ -60,8 +64,8 @@ static const struct command {
      "  pintle restore backup.db --copy --data-dir /tmp/rehearsal --apply\n",
      up_restore_run,
      1,
-     {up_restore_flags, up_recover_flags, up_member_flags, up_shared_flags, up_admin_flags,
-      up_place_flags}},
+     {up_restore_flags, up_recover_flags, up_member_flags, up_shared_flags, up_tls_flags,
+      up_admin_flags, up_place_flags}},
     {"recover",
      "[flags]",
      "Makes this host the only member of a new cluster, from its own store, after a majority is\n"
@@ -72,8 +76,8 @@ static const struct command {
      "  sudo pintle recover --gone b,c\n",
      up_recover_run,
      0,
-     {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_admin_flags,
-      up_place_flags}},
+     {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_tls_flags,
+      up_admin_flags, up_place_flags}},
 };
 
 /* It looks at the words themselves, so that a command line which the parser refuses is answered in

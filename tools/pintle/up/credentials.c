@@ -2,7 +2,7 @@
 #include <unistd.h>
 
 #include "tools/pintle/state/keys.h"
-#include "tools/pintle/up/host.h"
+#include "tools/pintle/up/certificates.h"
 
 /* `invite` has none of these flags, and its --user means an application. */
 static const char *given(struct host *h, const struct flag_key *key)
@@ -39,6 +39,13 @@ static const char *file_in(const struct host *h, const struct flag_key *key)
     return host_setting(h, key)[0] != '\0' ? host_setting(h, key) : NULL;
 }
 
+/* A stored path that is one of the member's own files follows a flag that moves that file. */
+static const char *followed(const struct host *h, const char *path, const struct flag_key *key)
+{
+    bool is_own = path != NULL && str_eq(path, str_or(setting_in(h->saved, key->name), ""));
+    return is_own ? str_or(setting_in(h->settings, key->name), path) : path;
+}
+
 void host_choose_admin(struct host *h)
 {
     struct admin admin = host_given_admin(h);
@@ -47,7 +54,11 @@ void host_choose_admin(struct host *h)
     }
     admin.password = str_or(admin.password, h->typed_password);
     const char *error = NULL;
-    admin = admin_merge(admin, admin_load(h->arena, h->state_dir, &error));
+    struct admin stored = admin_load(h->arena, h->state_dir, &error);
+    stored.tls.ca_file = followed(h, stored.tls.ca_file, OPT_TRUSTED_CA_FILE);
+    stored.tls.cert_file = followed(h, stored.tls.cert_file, OPT_CERT_FILE);
+    stored.tls.key_file = followed(h, stored.tls.key_file, OPT_KEY_FILE);
+    admin = admin_merge(admin, stored);
     if (error != NULL) {
         host_fail(h, "%s", error);
     }
@@ -61,6 +72,7 @@ void host_choose_admin(struct host *h)
     const char *detour = h->tls.detour;
     h->tls = h->admin.tls;
     h->tls.detour = detour;
+    h->tls.insecure_skip_verify |= certificates_are_automatic(h, false);
 }
 
 static bool has_new_admin(struct host *h)

@@ -37,8 +37,25 @@ static const char *url_of(struct host *h, const char *given)
     return str_printf(h->arena, "https://%s", str_host_port(h->arena, name, port));
 }
 
+/* The command runs on any computer, so a record that cannot be read is no obstacle. */
+static void refuse_on_operators_host(struct host *h)
+{
+    const char *state = flag_text(&h->flags, OPT_STATE_DIR);
+    const char *data = flag_text(&h->flags, OPT_DATA_DIR);
+    const char *dir = state[0] != '\0'  ? state
+                      : data[0] != '\0' ? str_printf(h->arena, "%s-state", host_full_path(h, data))
+                                        : host_record_default_dir(h->arena);
+    struct host_record record;
+    if (dir != NULL && host_record_load(h->arena, dir, &record, &h->ec) == OK &&
+        keys_are_operators(&record.cas)) {
+        host_fail(h, "--new makes CAs for another cluster, so to add hosts to this one, run "
+                     "`pintle invite` without it");
+    }
+}
+
 struct host_record founding_invite(struct host *h)
 {
+    refuse_on_operators_host(h);
     const char *const *urls = NULL;
     STRINGS_EACH (given, flag(&h->flags, OPT_NEW)->list) {
         urls = string_list_union(h->arena, urls, STRINGS(url_of(h, *given)));
@@ -173,7 +190,8 @@ static enum founding_verdict await_verdict(struct host *h, const struct host_rec
 
 bool founding_run(struct host *h, const struct host_record *invitation)
 {
-    if (invitation->hosts == NULL || flag(&h->flags, OPT_ENDPOINTS)->changed) {
+    if (invitation->hosts == NULL || keys_are_operators(&invitation->cas) ||
+        flag(&h->flags, OPT_ENDPOINTS)->changed) {
         if (flag_yes(&h->flags, OPT_FOUND)) {
             host_fail(h,
                       "--found needs an invitation of `pintle invite --new`, and no --endpoints");

@@ -18,6 +18,7 @@
 #include "recovery/offsite/janitor.h"
 #include "tools/pintle/state/erase.h"
 #include "tools/pintle/state/keys.h"
+#include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/way.h"
 #include "wal/note.h"
 #include "wal/repair.h"
@@ -323,6 +324,7 @@ void host_use_cas(struct host *h, struct authorities cas)
     const char *detour = h->tls.detour;
     h->cas = cas;
     if (keys_are_operators(&cas)) {
+        certificates_choose(h);
         host_choose_admin(h);
         return;
     }
@@ -337,6 +339,7 @@ void host_use_cas(struct host *h, struct authorities cas)
 void host_choose_cas(struct host *h, const struct host_record *invitation)
 {
     const struct authorities *own = host_has_keys(h) ? &h->record.cas : NULL;
+    h->invited = invitation != NULL ? invitation->settings : NULL;
     if (invitation != NULL &&
         (own == NULL || keys_compare(h->arena, own, &invitation->cas) >= KEYS_NEWER)) {
         host_use_cas(h, invitation->cas);

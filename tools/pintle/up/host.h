@@ -23,6 +23,7 @@
 #define HOST_UNIT "pintle.service"
 #define HOST_JOURNAL "`sudo journalctl -eu pintle`"
 #define HOST_JOIN_COMMAND "ssh MEMBER sudo pintle invite | sudo pintle up --join -"
+#define HOST_LEARNERS_MAX "8" /* so that a whole cluster can join at once */
 /* On an adopted host, this file lets the service start, and keeps the old unit from starting. It has
  * the second name before that switch, and while the host is being given back. */
 #define HOST_ADOPTED SYSTEM_SETTINGS_DIR "/adopted"
@@ -59,7 +60,8 @@ struct host {
     const char *const *settings; /* those that host_write_state will write */
     /* The member's or the cluster's settings before this command's flags; NULL for a new cluster. */
     const char *const *inherited;
-    const char *const *shared; /* host_write_state puts this into the record (record.h) */
+    const char *const *shared;  /* host_write_state puts this into the record (record.h) */
+    const char *const *invited; /* those of the invitation that host_choose_cas has got, or NULL */
     const char *const *overrides;
     bool has_overrides;           /* their file sets a variable */
     const char *settings_problem; /* a line of either file that systemd ignores, or NULL */

@@ -15,6 +15,7 @@
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/certificates.h"
 
 #define USER_BYTES_MAX 48u /* with its random suffix, a name fits a common name */
 #define DAYS_MAX 3650
@@ -56,7 +57,8 @@ static void write_file(struct host *h, const char *path, const char *text)
 }
 
 /* Finds this host's cluster, and fails if its authentication is off. In that state, any certificate
- * of the client CA would have every permission, including that to change the members. */
+ * of the client CA would have every permission, including that to change the members. With the
+ * operator's certificates, an invitation gives nobody a certificate. */
 static struct target find_cluster(struct host *h)
 {
     if (h->record.phase == PHASE_REMOVED) {
@@ -68,6 +70,9 @@ static struct target find_cluster(struct host *h)
     }
     host_choose_cas(h, NULL);
     const struct target cluster = ask_own_cluster(h);
+    if (host_has_operators_tls(h)) {
+        return cluster;
+    }
     const Etcdserverpb__AuthStatusResponse *auth = NULL;
     host_check(h, ask_call(h, cluster.url, "Auth/AuthStatus", NULL,
                            &etcdserverpb__auth_status_response__descriptor, &auth));
@@ -90,6 +95,9 @@ static struct host_record describe_cluster(struct host *h)
             (setting_in(settings, f->name) != NULL || !str_in(noted, STRINGS("", "false")))) {
             settings = setting_with(a, settings, f->name, noted);
         }
+    }
+    if (host_has_operators_tls(h)) {
+        settings = string_list_concat(a, settings, certificates_invite(h));
     }
     return (struct host_record){.revision = h->record.revision,
                                 .members = cluster.members,
@@ -119,7 +127,11 @@ static void invite_hosts(struct host *h)
         return;
     }
     write_file(h, out, text);
-    printf("Wrote %s. Whoever has it is root in this cluster until the CAs are replaced.\n", out);
+    printf("Wrote %s. %s\n", out,
+           host_has_operators_tls(h)
+               ? "It has no keys, so a host also needs its own files and an administrator's "
+                 "credentials, if the cluster uses any."
+               : "Whoever has it is root in this cluster until the CAs are replaced.");
 }
 
 /* --- an application --- */
@@ -362,6 +374,10 @@ void up_invite_run(struct host *h)
 {
     if (flag(&h->flags, OPT_USER)->changed && flag(&h->flags, OPT_NEW)->changed) {
         host_fail(h, "give either --user or --new");
+    }
+    if (flag(&h->flags, OPT_USER)->changed && host_has_operators_tls(h)) {
+        host_fail(h, "this cluster has no CAs of its own, so use `pintlectl user add`, and have "
+                     "your CA issue any certificate that the application needs");
     }
     if (flag(&h->flags, OPT_USER)->changed) {
         invite_application(h);

@@ -19,10 +19,12 @@
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/state/statement.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/own_log.h"
 #include "tools/pintle/up/way.h"
 
 #define METRICS_MS 5000u
+#define ETCD_LEARNERS_MAX "1" /* the default of --max-learners */
 #define DATE_PAUSE_MS 20
 #define DATE_ASKS_MAX 60 /* with their pauses, more than a second */
 
@@ -36,6 +38,9 @@ struct join {
 static const char *const *endpoints_of(struct host *h, const struct host_record *invitation)
 {
     const char *const *urls = NULL;
+    const char *scheme =
+        str_or(setting_in(invitation->settings, OPT_ADVERTISE_CLIENT_URLS->name), "");
+    scheme = keys_are_operators(&invitation->cas) && str_eq(scheme, "http") ? "http" : "https";
     STRINGS_EACH (given, flag(&h->flags, OPT_ENDPOINTS)->list) {
         const char *address = url_address(*given);
         bool is_ipv6 =
@@ -43,7 +48,7 @@ static const char *const *endpoints_of(struct host *h, const struct host_record 
         const char *port = !is_ipv6 && url_split_host(slice_str(address)).has_port ? "" : ":2379";
         urls = string_list_with(
             h->arena, urls,
-            str_printf(h->arena, is_ipv6 ? "https://[%s]%s" : "https://%s%s", address, port));
+            str_printf(h->arena, is_ipv6 ? "%s://[%s]%s" : "%s://%s%s", scheme, address, port));
     }
     urls = urls != NULL ? urls : invitation->hosts;
     urls = urls != NULL ? urls : ask_urls_of(h, invitation->members);
@@ -201,9 +206,45 @@ static struct join_plan make_plan(struct host *h, const struct join *j, struct j
     return join_decide(&facts);
 }
 
+/* The operator's certificates do not tell one cluster from another, so the note with its name must.
+ * The members write that note once no etcd is among them. */
+static void check_name(struct host *h, struct join *j, const char *const *urls)
+{
+    bool is_own = j->data.kind == DATA_MEMBER && j->data.cluster_id == j->target.cluster_id &&
+                  host_record_find(j->target.members, j->data.member_id) != NULL;
+    for (uint64_t end_ms = ask_deadline_ms(h);; j->target = ask_target(h, urls)) {
+        const char *const *names = notes_of(h->arena, j->target.roles, NOTE_CA);
+        bool is_named = string_list_count(names) > 0;
+        if (is_named && !str_in(h->cas.name, names)) {
+            host_fail(h, "the cluster at %s is not that of the invitation. Get a new one there.",
+                      j->target.url);
+        }
+        const char *etcd = is_own ? NULL : ask_for_etcd(h, j->target.members);
+        if (etcd != NULL) {
+            host_fail(h,
+                      "the member at %s still runs etcd. Run `pintle up --adopt` on every host of "
+                      "the cluster before you join another.",
+                      etcd);
+        }
+        if (is_named || is_own) {
+            return;
+        }
+        if (clock_now_ms(clock_real()) >= end_ms) {
+            host_fail(h,
+                      "the cluster at %s is not fully adopted. Run `pintle up --adopt` on each of "
+                      "its hosts, and `pintlectl member remove` for any that is gone for good.",
+                      j->target.url);
+        }
+        (void)poll(NULL, 0, ASK_PAUSE_MS);
+    }
+}
+
 static void decide(struct host *h, struct join *j, const char *const *urls)
 {
     j->target = ask_target(h, urls);
+    if (host_has_operators_tls(h) && j->plan.name == NULL) { /* only for the first plan */
+        check_name(h, j, urls);
+    }
     host_follow_notes(h, notes_of(h->arena, j->target.roles, NOTE_CA));
     const char *address = choose_address(h, &j->target);
     host_choose_settings(h, host_take_shared(h, &j->target, &j->invitation), address);
@@ -219,6 +260,11 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
     if (j->plan.verdict == JOIN_STAY && h->saved != NULL) {
         /* A host that is a member already keeps its saved settings, and its address. */
         host_choose_settings(h, NULL, NULL);
+    } else if (host_has_operators_tls(h)) {
+        /* Each member applies its own limit to the log, so all must have the same. A restore on a
+         * blank host may have chosen another one than this host has saved. */
+        const char *name = OPT_MAX_LEARNERS->name;
+        host_set(h, name, str_or(setting_in(j->invitation.settings, name), ETCD_LEARNERS_MAX));
     }
     host_set_name(h, j->plan.name);
     host_check_settings(h);
@@ -232,7 +278,9 @@ static enum err check_replacement(struct host *h, const struct join *j)
     const struct target *target = &j->target;
     const char *page = ask_leaders_page(h, target);
     if (page == NULL) {
-        return err_set(&h->ec, ERR_IO, "the leader does not say which members it reaches");
+        return err_set(&h->ec, ERR_IO,
+                       "the leader does not say which members it reaches. If its client port has "
+                       "no metrics, first remove that member with `pintlectl member remove`");
     }
     const struct answer *answers = ask_each(h, ask_urls_of(h, target->members));
     struct peer_facts peers[RECORD_MEMBERS_MAX];
@@ -269,10 +317,34 @@ static enum err remove_namesake(struct host *h, const struct join *j)
         ask_call(h, j->target.url, "Cluster/MemberRemove", &request.base, NULL, NULL) != OK) {
         return err_wrap(&h->ec, ERR_IO, "cannot replace %s", j->plan.name);
     }
-    printf("Removed the member %s at %s. Its host still has the keys of the CAs, and `pintlectl "
-           "status` says what to do.\n",
-           j->plan.name, j->plan.namesake->peer_url);
+    printf("Removed the member %s at %s. %s\n", j->plan.name, j->plan.namesake->peer_url,
+           host_has_operators_tls(h)
+               ? "Revoke the certificates and any password that its host still has."
+               : "Its host still has the keys of the CAs, and `pintlectl status` says what to do.");
     return OK;
+}
+
+/* An adopted cluster may allow only one learner, which waits for its vote until another host has
+ * joined. That host therefore promotes it. The cluster refuses while the learner is behind. */
+static void promote_waiting(struct host *h, const struct target *target)
+{
+    const Etcdserverpb__MemberListResponse *list = NULL;
+    int64_t n_needed = 0;
+    if (!str_to_int(host_setting(h, OPT_PROMOTE_MIN_VOTERS), &n_needed) ||
+        ask_call(h, target->url, "Cluster/MemberList", NULL,
+                 &etcdserverpb__member_list_response__descriptor, &list) != OK) {
+        return;
+    }
+    for (size_t i = 0; (int64_t)list->n_members < n_needed && i < list->n_members; i++) {
+        Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
+        request.id = list->members[i]->id;
+        if (list->members[i]->autopromote && list->members[i]->name[0] != '\0' &&
+            ask_call(h, target->url, "Cluster/MemberPromote", &request.base, NULL, NULL) == OK) {
+            printf("The cluster allows no further learner, so %s has got its vote.\n",
+                   list->members[i]->name);
+            return;
+        }
+    }
 }
 
 static enum err add_learner(struct host *h, const struct join *j)
@@ -285,9 +357,14 @@ static enum err add_learner(struct host *h, const struct join *j)
     h->added = (struct added_learner){
         url, j->target.cluster_id,
         string_list_union(h->arena, STRINGS(j->target.url), j->target.voter_urls), false};
-    return err_wrap(&h->ec,
-                    ask_call(h, j->target.url, "Cluster/MemberAdd", &request.base, NULL, NULL),
-                    "cannot add this host");
+    enum err e = ask_call(h, j->target.url, "Cluster/MemberAdd", &request.base, NULL, NULL);
+    if (e != OK && host_has_operators_tls(h) && strstr(h->ec.text, "too many learner") != NULL) {
+        promote_waiting(h, &j->target);
+        e = err_set(&h->ec, e,
+                    "the cluster has as many learners as its --max-learners allows. Repeat this "
+                    "command once one has its vote, or is removed");
+    }
+    return err_wrap(&h->ec, e, "cannot add this host");
 }
 
 /* Changes the cluster until it lists this host, and no other member with its name. After each
@@ -400,6 +477,13 @@ void up_join_run(struct host *h)
     struct join j = {.invitation = host_read_invitation(h, flag_text(&h->flags, OPT_JOIN))};
     host_lock(h);
     host_refuse_foreign_settings(h);
+    if (host_has_keys(h) && !host_has_operators_tls(h) && keys_are_operators(&j.invitation.cas)) {
+        host_fail(
+            h,
+            "this host has the CAs of another cluster. To move it, first remove it there with "
+            "`pintlectl member remove`, or stop it and move %s away.",
+            h->state_dir);
+    }
     host_choose_cas(h, &j.invitation);
     if (founding_run(h, &j.invitation)) {
         return;
@@ -421,7 +505,7 @@ void up_join_run(struct host *h)
         host_stop(h);
         way_check_in(h, endpoints_of(h, &j.invitation), j.plan.self);
     }
-    h->added.stands_for_keys = host_has_keys(h);
+    h->added.stands_for_keys = host_has_keys(h) && !host_has_operators_tls(h);
     host_note_join(h, &j.target, j.plan.self, j.plan.verdict == JOIN_STAY);
     if (j.plan.verdict == JOIN_STAY) {
         printf("This host is a member of that cluster already, and keeps its data.\n");
@@ -450,6 +534,7 @@ void up_join_run(struct host *h)
         }
         write_record(h, &j);
     }
+    host_write_admin(h);
     /* If a restore had left a member behind at this address, delete the note that says so. That
      * member has stopped by now, so `pintlectl status` need not watch for it any more. A failure is
      * harmless, because the note is ignored as long as a current member has the address. */

@@ -14,17 +14,16 @@
 #include "tools/pintle/flag_table.h"
 #include "tools/pintle/own_address.h"
 #include "tools/pintle/state/keys.h"
-#include "tools/pintle/up/host.h"
+#include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/trial.h"
 
-#define LEARNERS_MAX "8" /* so that a whole cluster can join at once */
 #define NAME_BYTES_MAX 63u
 
 /* --- lists --- */
 
-/* Changes one of h->settings. The settings file is read by systemd, by shells and by release 0.7. A
- * value is refused if it has characters that those could read differently. */
-static void set(struct host *h, const char *name, const char *value)
+/* The settings file is read by systemd, by shells and by release 0.7. A value is refused if it has
+ * characters that those could read differently. */
+void host_set(struct host *h, const char *name, const char *value)
 {
     for (const char *c = value; *c != '\0'; c++) {
         if (iscntrl((unsigned char)*c) || *c == '\'' || str_starts(c, " #")) {
@@ -37,11 +36,6 @@ static void set(struct host *h, const char *name, const char *value)
         host_fail(h, "the value of --%s is not UTF-8, so systemd would ignore all settings", name);
     }
     h->settings = setting_with(h->arena, h->settings, name, value);
-}
-
-void host_set(struct host *h, const char *name, const char *value)
-{
-    set(h, name, value);
 }
 
 const char *host_setting(const struct host *h, const struct flag_key *key)
@@ -161,7 +155,7 @@ void host_set_name(struct host *h, const char *name)
             "%s is no name for a member. Give --name up to %u letters, digits, '.', '_' and '-'.",
             str_quote(h->arena, name), NAME_BYTES_MAX);
     }
-    set(h, OPT_NAME->name, name);
+    host_set(h, OPT_NAME->name, name);
 }
 
 static void check_address(struct host *h, const struct flag_key *key, const char *address)
@@ -186,17 +180,20 @@ static void choose_url(struct host *h, const struct flag_key *port_flag,
     if (port < 1 || port > UINT16_MAX) {
         host_fail(h, "--%s takes a number from 1 to 65535", port_flag->name);
     }
-    bool is_kept = host_has_operators_tls(h) && setting_in(h->settings, advertised->name) != NULL;
+    const char *scheme = certificates_invited_scheme(h, advertised);
+    bool is_kept = scheme == NULL && host_has_operators_tls(h) &&
+                   setting_in(h->settings, advertised->name) != NULL;
     /* An adopted member may have several URLs, which stay until a flag says otherwise. */
     if (is_kept && !flag(&h->flags, port_flag)->changed && !flag(&h->flags, OPT_ADDRESS)->changed &&
         !flag(&h->flags, OPT_LISTEN_ADDRESS)->changed) {
         return;
     }
-    const char *scheme = is_kept && str_starts(host_url(h, advertised), "http:") ? "http" : "https";
-    set(h, advertised->name,
-        str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[0], port)));
-    set(h, listening->name,
-        str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[1], port)));
+    scheme =
+        is_kept && str_starts(host_url(h, advertised), "http:") ? "http" : str_or(scheme, "https");
+    host_set(h, advertised->name,
+             str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[0], port)));
+    host_set(h, listening->name,
+             str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[1], port)));
 }
 
 static void choose_urls(struct host *h, const char *found)
@@ -221,7 +218,7 @@ static void set_fixed(struct host *h)
         {OPT_DATA_DIR, .value = h->data_dir},
         {OPT_STATE_DIR, .value = h->state_dir},
         {OPT_INITIAL_CLUSTER_STATE, .value = "existing"},
-        {OPT_MAX_LEARNERS, .value = LEARNERS_MAX},
+        {OPT_MAX_LEARNERS, .value = HOST_LEARNERS_MAX},
         {OPT_CERT_FILE, .file = STATE_SERVER ".crt"},
         {OPT_KEY_FILE, .file = STATE_SERVER ".key"},
         {OPT_TRUSTED_CA_FILE, .file = STATE_CLIENT_CA},
@@ -234,8 +231,9 @@ static void set_fixed(struct host *h)
     };
     const size_t n_without_cas = 3;
     for (size_t i = 0; i < (host_has_operators_tls(h) ? n_without_cas : ARRAY_LEN(rows)); i++) {
-        set(h, rows[i].key->name,
-            rows[i].file != NULL ? path_join(h->arena, h->state_dir, rows[i].file) : rows[i].value);
+        host_set(h, rows[i].key->name,
+                 rows[i].file != NULL ? path_join(h->arena, h->state_dir, rows[i].file)
+                                      : rows[i].value);
     }
 }
 
@@ -252,9 +250,9 @@ static void choose_shared(struct host *h, const char *const *invited)
         bool is_left_out = f->preset == NULL && setting_in(h->saved, f->name) == NULL &&
                            str_in(str_or(value, ""), STRINGS("", "false"));
         if (given->changed) {
-            set(h, f->name, shared_saved_form(f, shared_flag_text(h->arena, f, given)));
+            host_set(h, f->name, shared_saved_form(f, shared_flag_text(h->arena, f, given)));
         } else if (!is_left_out) {
-            set(h, f->name, value);
+            host_set(h, f->name, value);
         }
     }
     /* The server refuses --snapshot-archive-log without a schedule. So when the operator turns the
@@ -263,8 +261,8 @@ static void choose_shared(struct host *h, const char *const *invited)
         !flag(&h->flags, OPT_SNAPSHOT_ARCHIVE_LOG)->changed &&
         (flag_text(&h->flags, OPT_SNAPSHOT_SCHEDULE)[0] == '\0' ||
          str_or(setting_in(h->inherited, OPT_SNAPSHOT_SCHEDULE->name), "6h")[0] == '\0')) {
-        set(h, OPT_SNAPSHOT_ARCHIVE_LOG->name,
-            flag_text(&h->flags, OPT_SNAPSHOT_SCHEDULE)[0] != '\0' ? "true" : "false");
+        host_set(h, OPT_SNAPSHOT_ARCHIVE_LOG->name,
+                 flag_text(&h->flags, OPT_SNAPSHOT_SCHEDULE)[0] != '\0' ? "true" : "false");
     }
 }
 
@@ -273,6 +271,7 @@ void host_choose_settings(struct host *h, const char *const *invited, const char
     h->settings = h->saved;
     const char *name = str_or(setting_in(h->saved, OPT_NAME->name), host_find_name(h));
     host_set_name(h, flag(&h->flags, OPT_NAME)->changed ? flag_text(&h->flags, OPT_NAME) : name);
+    certificates_choose(h);
     choose_urls(h, address);
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_TLS_SAN, OPT_SHARED_TLS_SAN)) {
         STRINGS_EACH (san, flag(&h->flags, *key)->list) {
@@ -282,10 +281,10 @@ void host_choose_settings(struct host *h, const char *const *invited, const char
     set_fixed(h);
     const char *backups = flag_text(&h->flags, OPT_SNAPSHOT_DIR);
     if (backups[0] != '\0') {
-        set(h, OPT_SNAPSHOT_DIR->name, host_full_path(h, backups));
+        host_set(h, OPT_SNAPSHOT_DIR->name, host_full_path(h, backups));
     } else if (setting_in(h->saved, OPT_SNAPSHOT_DIR->name) == NULL) {
-        set(h, OPT_SNAPSHOT_DIR->name,
-            h->is_system ? SYSTEM_BACKUPS : str_printf(h->arena, "%s-backups", h->data_dir));
+        host_set(h, OPT_SNAPSHOT_DIR->name,
+                 h->is_system ? SYSTEM_BACKUPS : str_printf(h->arena, "%s-backups", h->data_dir));
     }
     h->inherited =
         h->saved == NULL && invited == NULL
@@ -303,7 +302,7 @@ void host_choose_settings(struct host *h, const char *const *invited, const char
     if (setting_in(h->settings, OPT_SNAPSHOT_UNENCRYPTED->name) != NULL &&
         (is_other_bucket || host_setting(h, OPT_SNAPSHOT_RECIPIENTS)[0] != '\0' ||
          host_setting(h, OPT_SNAPSHOT_URL)[0] == '\0')) {
-        set(h, OPT_SNAPSHOT_UNENCRYPTED->name, "false");
+        host_set(h, OPT_SNAPSHOT_UNENCRYPTED->name, "false");
     }
 }
 
@@ -403,6 +402,7 @@ void host_check_settings(struct host *h)
     if (h->is_service) { /* this tries the listeners too, but has less advice about them */
         host_check_values(h);
     }
+    certificates_check(h);
     host_check_needs(h);
 }
 
@@ -439,15 +439,31 @@ static void print_choice(struct host *h, const char *name, const char *value)
 
 void host_print_choices(struct host *h)
 {
-    printf(h->is_dry_run ? "This host would have these choices:\n"
-                         : "This host has mutual TLS and authentication, and keeps these choices. "
-                           "Flags of `pintle up` change them.\n");
+    bool is_operators = host_has_operators_tls(h);
+    if (is_operators) {
+        printf("The client port has %s, and the peer port has %s. `pintlectl auth status` tells "
+               "whether authentication is on.\n",
+               certificates_describe(h, false), certificates_describe(h, true));
+    }
+    if (h->is_dry_run) {
+        printf("This host would have these choices:\n");
+    } else {
+        printf("This host %skeeps these choices. Flags of `pintle up` change them.\n",
+               is_operators ? "" : "has mutual TLS and authentication, and ");
+    }
     print_choice(h, OPT_NAME->name, host_setting(h, OPT_NAME));
     print_choice(h, OPT_ADDRESS->name, host_in(h, OPT_INITIAL_ADVERTISE_PEER_URLS));
     print_choice(h, OPT_CLIENT_PORT->name, port_in(h, OPT_ADVERTISE_CLIENT_URLS));
     print_choice(h, OPT_PEER_PORT->name, port_in(h, OPT_INITIAL_ADVERTISE_PEER_URLS));
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_DATA_DIR, OPT_STATE_DIR, OPT_SNAPSHOT_DIR)) {
         print_choice(h, (*key)->name, host_setting(h, *key));
+    }
+    for (const struct flag *f = up_tls_flags; is_operators && f->name != NULL; f++) {
+        const char *value =
+            str_or(setting_in(h->overrides, f->name), setting_in(h->settings, f->name));
+        if (value != NULL && value[0] != '\0') {
+            print_choice(h, f->name, value);
+        }
     }
     STRINGS_EACH (setting, host_shared_settings(h)) {
         const char *value = strchr(*setting, '=') + 1;

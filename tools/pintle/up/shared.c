@@ -109,6 +109,12 @@ const char *host_choose_shared(struct host *h, bool founds)
     for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
         is_changed |= flag_by_name(&h->flags, f->name)->changed;
     }
+    /* The host of an etcd member may never be adopted, so its cluster gets no notes. */
+    bool is_mixed =
+        !founds && host_has_operators_tls(h) && ask_for_etcd(h, h->record.members) != NULL;
+    if (is_mixed && shares_own) {
+        host_fail(h, "a member still runs etcd. Adopt every host before you share the settings.");
+    }
     host_choose_settings(h, shares_own ? NULL : noted, NULL);
     h->shared = string_list_with(a, NULL, note);
     if (shares_own || founds || (is_changed && note != NULL)) {
@@ -122,7 +128,7 @@ const char *host_choose_shared(struct host *h, bool founds)
     }
     int64_t held_bytes = MAX(MAX(former_bytes, quota_in(h->saved)), s.quota_bytes);
     check_quota(h, own_quota(h), note != NULL ? held_bytes : 0, s.size_bytes);
-    return h->shared[0] != NULL && !str_in(h->shared[0], s.notes) ? s.voter_url : NULL;
+    return !is_mixed && h->shared[0] != NULL && !str_in(h->shared[0], s.notes) ? s.voter_url : NULL;
 }
 
 /* --- a join --- */

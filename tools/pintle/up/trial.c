@@ -11,23 +11,37 @@
 #include "base/linked.h"
 #include "tools/pintle/flag_table.h"
 #include "tools/pintle/preflight/checks.h"
+#include "tools/pintle/tls_trial.h"
 
 static const char *check_readable(struct arena *a, const char *path)
 {
     return path[0] == '\0' || eaccess(path, R_OK) == 0 ? NULL : file_error(a, "read", path);
 }
 
+/* What the preflight only warns of counts too, unless the port has automatic TLS and no files. */
+static const char *find_tls_flaw(struct arena *a, const struct config *c)
+{
+    struct tls_findings found;
+    tls_trial_run(c, a, &found);
+    for (const struct tls_finding *f = found.at; f < found.at + found.n; f++) {
+        if (f->is_fatal || (f->files[0] != '\0' && f->kind != TLS_FINDING_WEAK_CA)) {
+            return str_printf(a, "%s (%s); %s", f->cause, f->files, f->fix);
+        }
+    }
+    return NULL;
+}
+
 /* Runs the server's own checks, as `pintle preflight` does. The files in the state directory are
  * left out, because the member writes them at its start. */
 static const char *find_obstacle(struct arena *a, const char *state_dir, char **environment,
-                                 bool is_start)
+                                 const char *question)
 {
     struct preflight *p = preflight_create(a, environment);
     struct config *c = &p->server.config;
     p->member_may_run = true;
     c->scratch_dir = str_copy(a, state_dir);
     preflight_flags(p);
-    if (is_start && p->stage == STAGE_CONFIGURED) {
+    if (str_eq(question, TRIAL_START) && p->stage == STAGE_CONFIGURED) {
         preflight_listeners(p);
     }
     const char *obstacle = NULL;
@@ -41,9 +55,13 @@ static const char *find_obstacle(struct arena *a, const char *state_dir, char **
                                    OPT_CLIENT_CRL_FILE, OPT_PEER_CERT_FILE, OPT_PEER_KEY_FILE,
                                    OPT_PEER_TRUSTED_CA_FILE, OPT_PEER_CRL_FILE)) {
         const char *path = flag_text(&c->flags, *key);
-        if (obstacle == NULL && is_start && path_relative(a, state_dir, path) == NULL) {
+        if (obstacle == NULL && !str_eq(question, TRIAL_VALUES) &&
+            path_relative(a, state_dir, path) == NULL) {
             obstacle = check_readable(a, path);
         }
+    }
+    if (obstacle == NULL && str_eq(question, TRIAL_TLS)) {
+        obstacle = find_tls_flaw(a, c);
     }
     preflight_destroy(&p);
     return str_or(obstacle, "");
@@ -81,8 +99,8 @@ static const char *examine_directory(struct arena *a, const char *path, bool is_
 const char *trial_answer(struct arena *a, const char *question, const char *argument,
                          char **environment)
 {
-    if (str_in(question, STRINGS(TRIAL_VALUES, TRIAL_START))) {
-        return find_obstacle(a, argument, environment, str_eq(question, TRIAL_START));
+    if (str_in(question, STRINGS(TRIAL_VALUES, TRIAL_START, TRIAL_TLS))) {
+        return find_obstacle(a, argument, environment, question);
     }
     return str_eq(question, TRIAL_BUCKET)
                ? check_bucket(a, argument)

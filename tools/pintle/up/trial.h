@@ -13,10 +13,11 @@
 
 #define TRIAL_COMMAND "trial"
 
-/* The answer to the first three is the cause of a failure, or "". */
+/* The answer to the first four is the cause of a failure, or "". */
 #define TRIAL_VALUES                                                                               \
     "values"                /* Would the server take its variables? The argument is --state-dir. */
 #define TRIAL_START "start" /* The same, and could it also listen, and read its files? */
+#define TRIAL_TLS "tls"     /* Do its TLS files work, for its URLs and with members like itself? */
 #define TRIAL_BUCKET "bucket" /* Has it the credentials for this URL? It asks no bucket. */
 /* Can it keep files in this directory? The answer is "ERRNO DEVICE INODE PATH", where the last three
  * are of the nearest path at or above the directory that it can find. */

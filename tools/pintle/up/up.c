@@ -1,7 +1,12 @@
 /* up.c - `pintle up` without --join: found a cluster, or start a member with what has changed. */
+#include <inttypes.h>
+
 #include "recovery/backup/archive.h"
+#include "recovery/migrate/survivor.h"
+#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/draft.h"
 
 #define BY_HAND                                                                                    \
@@ -61,11 +66,33 @@ static _Noreturn void refuse(struct host *h, enum up_verdict verdict)
     UNREACHABLE();
 }
 
+/* Gives the role root to the user of the operator's certificate, and turns authentication on, which
+ * needs the user root too. Neither user has a password. */
+static void add_administrator(struct host *h, struct draft *d, const char *name)
+{
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Etcdserverpb__AuthUserAddRequest user = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Etcdserverpb__AuthRoleAddRequest role = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    options.no_password = true;
+    user.options = &options;
+    role.name = grant.role = ASK_TEXT("root");
+    draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_role_add = &role});
+    STRINGS_EACH (each, STRINGS("root", name)) {
+        user.name = grant.user = ASK_TEXT(*each);
+        draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_user_add = &user});
+        draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_user_grant_role = &grant});
+    }
+    draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_enable = &enable});
+}
+
 /* Founds a new cluster. The record is written before the store, so that after a crash the repeated
  * command recognizes the store as its own, and not as foreign data. */
 static void found(struct host *h, const struct local_data *data)
 {
     struct draft draft;
+    const char *administrator = host_has_operators_tls(h) ? certificates_check_founder(h) : NULL;
     host_change(h, "found a new cluster");
     host_stop(h);
     h->record = draft_new_record(h);
@@ -73,12 +100,17 @@ static void found(struct host *h, const struct local_data *data)
     host_write_state(h);
     draft_begin(h, &draft);
     draft_open(h, &draft);
+    if (administrator != NULL) {
+        add_administrator(h, &draft, administrator);
+    }
     draft_finish(h, &draft, &(struct draft_edits){0}, &h->record, 0);
     host_commit_data(h, data);
     h->record.phase = PHASE_ADDED;
     host_write_state(h);
-    host_start(h, "To add a host, run there: " HOST_JOIN_COMMAND "\n"
-                  "Three members survive the loss of one, and five the loss of two.\n");
+    host_start(h, str_printf(h->arena,
+                             "To add a host, run there%s: " HOST_JOIN_COMMAND "\n"
+                             "Three members survive the loss of one, and five the loss of two.\n",
+                             administrator != NULL ? ", with the same flags for its files" : ""));
 }
 
 /* --- a member --- */
@@ -171,6 +203,15 @@ static bool check_flags(struct host *h)
             h,
             "give only one of --adopt, --join, --new-cas, --cas-from, --drop-old-cas and --erased");
     }
+    if (host_has_operators_tls(h) && n_ca_flags > 0) {
+        host_fail(h,
+                  "this cluster has no CAs of its own, so to replace yours, let each member's CA "
+                  "files hold the old and the new ones while you renew the certificates");
+    }
+    if (host_has_operators_tls(h) && flag(&h->flags, OPT_ERASED)->changed) {
+        host_fail(h, "no former host has keys of this cluster's CAs, so just revoke that host's "
+                     "certificates, and change any password that it has stored");
+    }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ENDPOINTS, OPT_REPLACE, OPT_DISCARD, OPT_FOUND)) {
         if (!joins && flag(&h->flags, *key)->changed) {
             host_fail(h, "--%s needs --join", (*key)->name);
@@ -206,6 +247,11 @@ void up_run(struct host *h)
 
 void up_found_or_start(struct host *h, const struct host_record *invitation, bool changes_cas)
 {
+    bool is_operators_new = invitation == NULL && !host_has_keys(h) && certificates_are_given(h);
+    if (is_operators_new) {
+        host_use_cas(h, keys_of_operator(str_printf(h->arena, KEYS_OPERATOR_PREFIX "%016" PRIx64,
+                                                    survivor_random_id())));
+    }
     host_choose_settings(h, NULL, NULL);
     const struct up_facts facts = {.record = &h->record,
                                    .data = host_read_data(h),
@@ -220,7 +266,9 @@ void up_found_or_start(struct host *h, const struct host_record *invitation, boo
     if (verdict == UP_FOUND && changes_cas) {
         host_fail(h, "this host is no member, so it has no CAs to replace");
     }
-    host_choose_cas(h, invitation);
+    if (!is_operators_new) {
+        host_choose_cas(h, invitation);
+    }
     const char *voter_url = host_choose_shared(h, verdict == UP_FOUND);
     host_check_settings(h);
     if (verdict == UP_FOUND) {

@@ -32,7 +32,8 @@ static const struct known_member *listed_at(const struct target *target, const c
 
 /* A member that is up and whose peer port does not answer this host, or NULL. */
 static const struct known_member *find_closed(struct host *h, const struct target *target,
-                                              const struct known_member *self, const char **error)
+                                              const struct known_member *self,
+                                              struct answer *answer)
 {
     const char *page = target->members->next != NULL ? ask_leaders_page(h, target) : NULL;
     const char *const *urls = NULL;
@@ -44,7 +45,7 @@ static const struct known_member *find_closed(struct host *h, const struct targe
     }
     for (const struct answer *a = ask_peer_ports(h, urls); a->url != NULL; a++) {
         if (a->error != NULL) {
-            *error = a->error;
+            *answer = *a;
             return listed_at(target, a->url);
         }
     }
@@ -58,20 +59,28 @@ void way_check_out(struct host *h, const char *const *urls, struct target target
     uint64_t closed_id = 0;
     for (unsigned n_rounds = 0;; target = ask_target(h, urls)) {
         uint64_t next_ms = clock_now_ms(clock_real()) + ROUND_MS;
-        const char *error = NULL;
-        const struct known_member *m = find_closed(h, &target, self, &error);
+        struct answer answer = {0};
+        const struct known_member *m = find_closed(h, &target, self, &answer);
         if (m == NULL) {
             return;
         }
         n_rounds = m->id == closed_id ? n_rounds + 1 : 1;
         closed_id = m->id;
         uint64_t now_ms = clock_now_ms(clock_real());
+        if (n_rounds >= ROUNDS_MIN && answer.is_refused) {
+            host_fail(h,
+                      "this host and the member %s at %s do not accept each other's peer "
+                      "certificates (%s). Check --peer-trusted-ca-file, and that this host's "
+                      "certificate has its address, and a name that the member allows. The "
+                      "member's log may have the reason.",
+                      m->name, url_address(m->peer_url), answer.error);
+        }
         if (n_rounds >= ROUNDS_MIN && now_ms >= end_ms) {
             host_fail(h,
                       "this host cannot reach the peer port of the member %s at %s (%s), although "
                       "that member is up. Open that TCP port to this host, in the member's "
                       "firewall and in any between, and repeat this command.%s",
-                      m->name, url_address(m->peer_url), error,
+                      m->name, url_address(m->peer_url), answer.error,
                       str_or(ask_explain_own_address(h, STRINGS(m->peer_url)), ""));
         }
         (void)poll(NULL, 0, (int)(next_ms - MIN(next_ms, now_ms)));
@@ -164,7 +173,7 @@ void way_withdraw(struct host *h)
     }
     /* A removed member counts as a holder of the CAs' keys, but this one has never had them. The
      * note comes last, so that a crash leaves a needless fault, and no false assurance. */
-    if (!is_recorded) {
+    if (!is_recorded && !host_has_operators_tls(h)) {
         (void)!ask_set_note(h, target, NOTE_ERASED, str_printf(h->arena, "%" PRIx64, m->id), true);
     }
     (void)fputs("The learner that this command had added is removed again.\n", stderr);
