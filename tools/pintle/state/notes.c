@@ -88,8 +88,9 @@ const struct known_member *notes_members(struct arena *a, const struct engine *e
     struct known_member *first = NULL;
     for (size_t i = n < RECORD_MEMBERS_MAX ? n : RECORD_MEMBERS_MAX; i-- > 0;) {
         const struct member_info *m = &listed[i];
-        struct known_member *known =
-            host_record_member(a, m->id, m->name, m->peer_urls[0], m->client_urls[0]);
+        struct known_member *known = host_record_member(
+            a, m->id, m->name, m->peer_urls[0],
+            host_record_client_url(a, (const char *const *)m->client_urls, m->peer_urls[0]));
         known->next = first;
         first = known;
     }

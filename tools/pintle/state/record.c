@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "base/ip.h"
 #include "base/linked.h"
 #include "base/string_list.h"
+#include "base/url.h"
 
 #define FIRST_WORD "pintle-cluster"
 #define VERSION "1"
@@ -364,6 +366,28 @@ struct known_member *host_record_member(struct arena *a, uint64_t id, const char
     *m = (struct known_member){id, as_word(a, name), as_word(a, peer_url), as_word(a, client_url),
                                NULL};
     return m;
+}
+
+const char *host_record_client_url(struct arena *a, const char *const *urls, const char *peer_url)
+{
+    const char *chosen = NULL;
+    STRINGS_EACH (url, urls) {
+        const struct url parts = url_split(slice_str(*url));
+        struct ip ip;
+        bool is_ip = ip_parse(parts.host.name, &ip);
+        int64_t port = 0;
+        if (is_ip && ip_is_unspecified(&ip) && peer_url != NULL &&
+            str_to_int(str_of_slice(a, parts.host.port), &port)) {
+            const char *host = str_of_slice(a, url_split(slice_str(peer_url)).host.name);
+            chosen = str_printf(a, "%s://%s", str_of_slice(a, parts.scheme),
+                                str_host_port(a, host, port));
+        } else if (is_ip ? !ip_is_loopback(&ip)
+                         : !slice_eq(parts.host.name, slice_str("localhost"))) {
+            return *url;
+        }
+        chosen = str_or(chosen, *url);
+    }
+    return chosen;
 }
 
 const struct known_member *host_record_find(const struct known_member *members, uint64_t id)

@@ -133,6 +133,9 @@ const char *const *host_record_append(struct arena *a, const char *const *list,
  * become '?'. */
 struct known_member *host_record_member(struct arena *a, uint64_t id, const char *name,
                                         const char *peer_url, const char *client_url);
+/* Of a member's client URLs, which end with NULL, the one at which other hosts are likely to reach it.
+ * etcd sorts them, so loopback often comes first. A wildcard gets the host of `peer_url`. */
+const char *host_record_client_url(struct arena *a, const char *const *urls, const char *peer_url);
 const struct known_member *host_record_find(const struct known_member *members, uint64_t id);
 /* The name of a history as text, as the metric pintle_history_info shows it. */
 const char *host_record_history(struct arena *a, uint64_t history);

@@ -173,7 +173,8 @@ const char *const *host_former_addresses(struct host *h, const struct host_recor
     const struct known_member *self = host_record_find(old->members, old->member_id);
     const char *advertised = host_setting(h, OPT_ADVERTISE_CLIENT_URLS);
     const char *const *all = old->former_addresses;
-    if (self != NULL && strstr(advertised, self->client_url) == NULL) {
+    if (self != NULL && !host_has_operators_tls(h) &&
+        strstr(advertised, self->client_url) == NULL) {
         all = string_list_union(h->arena, all, STRINGS(host_of(h, self->client_url)));
     }
     const char *const *kept = NULL;

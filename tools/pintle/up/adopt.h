@@ -2,19 +2,24 @@
  *
  * What        The *old member* is the etcd, or the Pintle that was set up by hand, whose place the
  *             service takes. README.md has the order of the steps, and why each is safe.
- * Callers     adopt.c.
+ * Callers     the files adopt*.c.
  * Thread      main.
  * Errors      as in host.h.
  */
 #ifndef TOOLS_PINTLE_UP_ADOPT_H
 #define TOOLS_PINTLE_UP_ADOPT_H
 
-#include "tools/pintle/up/host.h"
+#include "tools/pintle/up/ask.h"
+
+#define ADOPT_COMMAND "sudo pintle up --adopt"
+/* A purge of this package deletes /var/lib/etcd and the user etcd. */
+#define ADOPT_PACKAGE "etcd-server"
 
 /* What a later command must know of the old member. It is the content of HOST_ADOPTED. */
 struct old_unit {
     const char *name;
     bool is_etcd;
+    bool holds_package; /* the adoption has put ADOPT_PACKAGE on hold */
     int64_t quota_bytes;
 };
 
@@ -28,6 +33,35 @@ struct old_process {
     struct file_owner user;
     int64_t started_ms; /* by the wall clock */
 };
+
+/* The cluster, as this host's member lists it. */
+struct adopt_cluster {
+    struct target cluster;
+    const struct known_member *self;
+    const char *const *etcds;     /* the names of the other members that are not known as Pintle */
+    const struct answer *pintles; /* the status of the others; a NULL url ends the list */
+    uint64_t successor_id;        /* a ready voter that can lead, Pintle if possible; or 0 */
+};
+
+/* --- adopt_cluster.c --- */
+
+/* Fails unless the member answers an administrator, and has a leader. */
+struct adopt_cluster adopt_survey(struct host *h);
+/* Fails if the cluster could bear the member's stop, but cannot now. With fewer voters it never can. */
+void adopt_check_quorum(struct host *h, const struct adopt_cluster *s);
+/* Ends the plan. Returns whether to carry it out. */
+bool adopt_confirm(struct host *h, const struct adopt_cluster *s, const char *how_long);
+/* Check the quorum again, since the plan may be minutes old, and hand the leadership over. */
+void adopt_prepare_stop(struct host *h);
+/* The survey of a running member, or NULL. One that is down costs its cluster nothing more. */
+const struct adopt_cluster *adopt_survey_if_up(struct host *h);
+
+/* --- adopt_undo.c --- */
+
+/* For h->on_failure. A member that has served may only be waiting for its peers, so it stays. */
+void adopt_undo_after_failure(struct host *h);
+/* Carry out --undo. Unless `is_switched`, it only removes what an interrupted command has left. */
+void adopt_undo(struct host *h, struct old_unit unit, bool is_switched);
 
 /* --- adopt_process.c --- */
 
@@ -50,6 +84,8 @@ int64_t adopt_preflight(struct host *h, const struct old_process *old, const cha
 
 /* The drop-in with which HOST_UNIT runs as the old unit did. */
 const char *adopt_drop_in(struct host *h, const struct old_process *old);
+/* Whether a purge of ADOPT_PACKAGE would delete the data directory. */
+bool adopt_is_in_package(const struct host *h);
 /* The content of HOST_ADOPTED or HOST_ADOPTING. Its name is NULL if there is no such file. */
 struct old_unit adopt_read_unit(struct host *h, const char *path);
 /* Write the drop-ins and HOST_ADOPTING. The old member stays the one that a boot would start. */

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "api/client/login.h"
+#include "api/client/metrics_page.h"
 #include "base/linked.h"
 #include "base/wire.h"
 #include "recovery/offsite/janitor.h"
@@ -55,10 +56,23 @@ static void save_snapshot(struct host *h, const char *url, const char *path)
     host_check(h, err_wrap(&h->ec, e, "cannot save a snapshot of etcd for the preflight"));
 }
 
+/* A snapshot lacks these keys, and the conversion would refuse them only once etcd has stopped. */
+static void refuse_v2_keys(struct host *h, const char *url)
+{
+    struct bytes page = {0};
+    const char *keys = str_printf(h->arena, "%s/v2/keys", url);
+    (void)metrics_page_get_once(&h->tls, keys, "", SILENCE_MS, &page); /* most have no such API */
+    if (strstr(str_take_bytes(h->arena, &page), "\"nodes\":") != NULL) {
+        host_fail(h, "etcd has keys of the v2 API, which Pintle does not serve. First move their "
+                     "clients to v3, and delete those keys.");
+    }
+}
+
 int64_t adopt_preflight(struct host *h, const struct old_process *old, const char *url,
                         int64_t quota_bytes)
 {
     struct arena *a = h->arena;
+    refuse_v2_keys(h, url);
     struct file_path scratch;
     const char *parent = preflight_scratch_parent(flag_text(&h->flags, OPT_SCRATCH_DIR));
     host_check(h, preflight_begin_scratch(host_full_path(h, parent), &scratch, &h->ec));

@@ -105,7 +105,8 @@ static void check_service(struct host *h, const char *pid, const char *unit)
     /* A process that a login or a supervisor has started is in their unit, which must not be
      * stopped. A shell script between systemd and the member does no harm. */
     const char *main_pid = str_or(setting_in(facts, "MainPID"), "");
-    const char *shell = proc_link(a, main_pid, "exe");
+    const char *shell = str_split(a, str_printf(a, "%s ", proc_link(a, main_pid, "exe")),
+                                  ' ')[0]; /* without " (deleted)" */
     bool is_wrapped = str_eq(main_pid, parent_of(a, pid)) &&
                       (str_ends(shell, "/bash") || str_ends(shell, "/dash"));
     if ((!str_eq(main_pid, pid) && !is_wrapped) || str_in("Transient=yes", facts)) {

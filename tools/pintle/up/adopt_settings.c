@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/linked.h"
 #include "base/string_list.h"
 #include "recovery/migrate/contents.h"
 #include "recovery/migrate/layout.h"
@@ -16,8 +17,13 @@
 
 /* Whether the flag still means something to a member with a record. The others have no effect, serve
  * only a first start, or are old names whose values the newer flags have got. */
-static bool is_kept(const struct flag *f)
+static bool is_kept(const struct flag *f, bool is_etcd)
 {
+    /* etcd ignores the settings of Pintle's backups, and its user may have written them. */
+    if (is_etcd && str_starts(f->name, "snapshot-") &&
+        !str_eq(f->name, OPT_SNAPSHOT_CATCHUP_ENTRIES->name)) {
+        return false;
+    }
     bool is_dropped = f->support == FLAG_ACCEPTED || f->form == FORM_IGNORED ||
                       f->form == FORM_GATES || str_starts(f->name, "initial-cluster") ||
                       str_starts(f->name, "discovery") ||
@@ -32,16 +38,20 @@ static bool is_kept(const struct flag *f)
 static void copy_settings(struct host *h, struct config *c)
 {
     struct arena *a = h->arena;
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, c->data_dir, c->wal_dir);
+    bool is_etcd = contents_are_etcds(contents_read(&dirs));
     for (const struct flag *f = flag_table; f->name != NULL; f++) {
         const struct flag_value *v = flag_by_name(&c->flags, f->name);
-        const char *text = f->kind == FLAG_BOOL ? shared_flag_text(a, f, v) : str_or(v->text, "");
+        bool is_plain = f->kind == FLAG_BOOL || f->kind == FLAG_INT; /* Go has several spellings */
+        const char *text = is_plain ? shared_flag_text(a, f, v) : str_or(v->text, "");
         /* `up` would give the first two other defaults, and would choose the others itself. */
         bool is_needed =
             str_in(f->name, STRINGS(OPT_COMPRESS_VALUES->name, OPT_AUTO_COMPACTION_RETENTION->name,
                                     OPT_NAME->name, OPT_LISTEN_CLIENT_URLS->name,
                                     OPT_ADVERTISE_CLIENT_URLS->name, OPT_LISTEN_PEER_URLS->name,
                                     OPT_INITIAL_ADVERTISE_PEER_URLS->name));
-        if (is_kept(f) && text[0] != '\0' && (v->changed || is_needed)) {
+        if (is_kept(f, is_etcd) && text[0] != '\0' && (v->changed || is_needed)) {
             bool is_path = str_ends(f->name, "-file") || str_ends(f->name, "-dir");
             host_set(h, f->name, is_path ? host_full_path(h, text) : shared_saved_form(f, text));
         }
@@ -59,7 +69,7 @@ static void copy_settings(struct host *h, struct config *c)
     }
     const char *data_dir = host_full_path(h, c->data_dir);
     host_set(h, OPT_DATA_DIR->name, data_dir);
-    if (flag_text(&c->flags, OPT_SNAPSHOT_SCHEDULE)[0] != '\0' &&
+    if (!is_etcd && flag_text(&c->flags, OPT_SNAPSHOT_SCHEDULE)[0] != '\0' &&
         flag_text(&c->flags, OPT_SNAPSHOT_DIR)[0] == '\0') {
         host_set(h, OPT_SNAPSHOT_DIR->name, path_join(a, data_dir, LAYOUT_BACKUPS));
     }
@@ -88,6 +98,24 @@ static void check_sources(struct host *h, const struct old_process *old, const s
     }
 }
 
+static void check_paths(struct host *h, const struct old_process *old)
+{
+    /* Root would give that directory to the member's user, who may have named it. */
+    const char *backups = setting_in(h->settings, OPT_SNAPSHOT_DIR->name);
+    if (backups != NULL && !str_eq(backups, SYSTEM_BACKUPS) &&
+        !flag(&h->flags, OPT_SNAPSHOT_DIR)->changed && host_may_take_backups(h, backups)) {
+        host_fail(h, "the member has no backups in %s yet. Choose their place with --snapshot-dir.",
+                  backups);
+    }
+    if (!str_eq(old->unit, HOST_UNIT) &&
+        strstr(str_join(h->arena, h->settings, " "), "/run/credentials/") != NULL) {
+        host_fail(h,
+                  "%s gets files by LoadCredential=, which vanish when it stops. Name the files "
+                  "themselves, restart it, and repeat this command.",
+                  old->unit);
+    }
+}
+
 const char *const *adopt_read_settings(struct host *h, const struct old_process *old)
 {
     struct preflight *p = preflight_create(h->arena, (char **)(uintptr_t)old->variables);
@@ -103,6 +131,13 @@ const char *const *adopt_read_settings(struct host *h, const struct old_process 
     check_sources(h, old, c);
     h->settings = NULL;
     copy_settings(h, c);
+    check_paths(h, old);
+    preflight_collect_log(&p->findings);
+    LINKED_EACH (f, p->findings.first) {
+        if (strstr(f->message, "unknown") != NULL) { /* the preflight sees only the result */
+            printf("Warning: %s.\n", f->message);
+        }
+    }
     preflight_destroy(&p);
     ASSERT(fchdir(here) == 0);
     file_close(here);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "api/task/child.h"
+#include "api/task/systemctl.h"
 #include "base/env_file.h"
 #include "base/string_list.h"
 #include "tools/pintle/up/adopt.h"
@@ -99,6 +100,15 @@ const char *adopt_drop_in(struct host *h, const struct old_process *old)
     if (old->user.user == 0) {
         bytes_add_str(&text, "CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER\n");
     }
+    /* These may be all that guards a member without TLS, or hold its sockets. */
+    const char *copied = "IPAddressAllow,IPAddressDeny,RuntimeDirectory";
+    STRINGS_EACH (
+        line, str_split(a, host_systemctl(h, STRINGS("systemctl", "show", "-p", copied, old->unit)),
+                        '\n')) {
+        if ((*line)[0] != '\0' && !str_ends(*line, "=")) {
+            bytes_printf(&text, "%s\n", *line);
+        }
+    }
     /* Without its settings, the service must fail, and not serve an empty store. */
     bytes_printf(&text,
                  "EnvironmentFile=\nEnvironmentFile=" SYSTEM_SETTINGS "\nEnvironmentFile=-%s\n"
@@ -125,7 +135,7 @@ static void carry_variables(struct host *h, const struct old_process *old)
         const char *name = str_of_slice(a, slice_of(*variable, strcspn(*variable, "=")));
         bool is_read = str_starts(name, "AWS_") || str_starts(name, "SSL_CERT_") ||
                        str_ends(str_lower(a, name), "_proxy") || str_eq(name, "TZ");
-        if (is_read && (*variable)[strlen(name)] == '=' &&
+        if (is_read && !str_starts(name, "ETCD_") && (*variable)[strlen(name)] == '=' &&
             strstr(present, str_printf(a, "\n%s=", name)) == NULL) {
             env_file_add(&more, name, *variable + strlen(name) + 1);
         }
@@ -166,6 +176,39 @@ void adopt_take_over_unit(struct host *h)
     h->overrides = NULL;
 }
 
+/* --- Debian's package --- */
+
+static bool run_apt_mark(struct host *h, const char *verb, struct bytes *output)
+{
+    const struct task_program program = {.words = STRINGS("apt-mark", verb, ADOPT_PACKAGE),
+                                         .output = output,
+                                         .timeout_ms = SYSTEMCTL_WAIT_MS};
+    return task_ask_program(NULL, &program, &h->ec) == OK;
+}
+
+bool adopt_is_in_package(const struct host *h)
+{
+    return files_exist("/var/lib/dpkg/info/" ADOPT_PACKAGE ".postrm") &&
+           str_starts(str_printf(h->arena, "%s/", h->data_dir), "/var/lib/etcd/");
+}
+
+/* Whether this adoption is the one to hold the package. An operator's own hold must outlast --undo. */
+static bool needs_hold(struct host *h)
+{
+    struct bytes held = {0};
+    bool is_free = adopt_is_in_package(h) && run_apt_mark(h, "showhold", &held) && held.len == 0;
+    bytes_deinit(&held);
+    return is_free || adopt_read_unit(h, HOST_ADOPTING).holds_package;
+}
+
+static void mark_package(struct host *h, struct old_unit unit, const char *verb)
+{
+    if (unit.holds_package && !run_apt_mark(h, verb, NULL)) {
+        host_fail(h, "cannot %s the package " ADOPT_PACKAGE ", so repeat this command: %s", verb,
+                  h->ec.text);
+    }
+}
+
 /* --- the switch --- */
 
 struct old_unit adopt_read_unit(struct host *h, const char *path)
@@ -173,7 +216,8 @@ struct old_unit adopt_read_unit(struct host *h, const char *path)
     const char *error = NULL;
     const struct env_file file = env_file_parse(h->arena, file_read(h->arena, path, &error));
     struct old_unit unit = {.name = env_file_get(&file, "UNIT"),
-                            .is_etcd = str_eq(str_or(env_file_get(&file, "PROGRAM"), ""), "etcd")};
+                            .is_etcd = str_eq(str_or(env_file_get(&file, "PROGRAM"), ""), "etcd"),
+                            .holds_package = env_file_get(&file, "HOLDS") != NULL};
     if (error != NULL ||
         (files_exist(path) &&
          (unit.name == NULL ||
@@ -191,7 +235,10 @@ void adopt_prepare_units(struct host *h, const struct old_process *old, struct o
     env_file_add(&text, "UNIT", unit.name);
     bytes_printf(&text, "PROGRAM=%s\nQUOTA_BYTES=%" PRId64 "\n", unit.is_etcd ? "etcd" : "pintle",
                  unit.quota_bytes);
+    unit.holds_package = needs_hold(h);
+    bytes_add_str(&text, unit.holds_package ? "HOLDS=" ADOPT_PACKAGE "\n" : "");
     put(h, HOST_ADOPTING, str_take_bytes(h->arena, &text), 0644);
+    mark_package(h, unit, "hold");
     if (!str_eq(unit.name, HOST_UNIT)) {
         put(h, drop_in_of(h, HOST_UNIT), adopt_drop_in(h, old), 0644);
         put(h, drop_in_of(h, unit.name), HEADING "[Unit]\nConditionPathExists=!" HOST_ADOPTED "\n",
@@ -241,5 +288,6 @@ void adopt_remove_files(struct host *h, struct old_unit unit)
         erase(h, path_join(a, h->state_dir, *name));
     }
     host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
+    mark_package(h, unit, "unhold");
     erase(h, HOST_ADOPTING);
 }

@@ -253,9 +253,13 @@ const char *const *ask_urls_of(struct host *h, const struct known_member *member
 
 /* --- the cluster --- */
 
-static const char *first_of(char *const *texts, size_t n)
+const char *const *ask_list(struct host *h, char *const *texts, size_t n)
 {
-    return n > 0 ? texts[0] : "";
+    const char **list = xarena_calloc(h->arena, n + 1, sizeof(*list));
+    for (size_t i = 0; i < n; i++) {
+        list[i] = texts[i];
+    }
+    return list;
 }
 
 static enum err describe(struct host *h, const struct answer *voter, struct target *out)
@@ -274,10 +278,7 @@ static enum err describe(struct host *h, const struct answer *voter, struct targ
          !str_starts(h->ec.text, NO_INSIGHT))) { /* etcd names no history */
         return ERR_IO;
     }
-    const char **names = xarena_calloc(h->arena, roles->n_roles + 1, sizeof(*names));
-    for (size_t i = 0; i < roles->n_roles; i++) {
-        names[i] = roles->roles[i];
-    }
+    const char *const *names = ask_list(h, roles->roles, roles->n_roles);
     uint64_t history = timeline != NULL ? timeline->history : voter->status->header->cluster_id;
     *out = (struct target){.url = voter->url,
                            .cluster_id = voter->status->header->cluster_id,
@@ -289,9 +290,10 @@ static enum err describe(struct host *h, const struct answer *voter, struct targ
     for (size_t i = list->n_members < RECORD_MEMBERS_MAX ? list->n_members : RECORD_MEMBERS_MAX;
          i-- > 0;) {
         const Etcdserverpb__Member *m = list->members[i];
-        struct known_member *known =
-            host_record_member(h->arena, m->id, m->name, first_of(m->peerurls, m->n_peerurls),
-                               first_of(m->clienturls, m->n_clienturls));
+        const char *peer_url = ask_list(h, m->peerurls, m->n_peerurls)[0];
+        const char *const *urls = ask_list(h, m->clienturls, m->n_clienturls);
+        struct known_member *known = host_record_member(
+            h->arena, m->id, m->name, peer_url, host_record_client_url(h->arena, urls, peer_url));
         known->next = (struct known_member *)(uintptr_t)out->members;
         out->members = known;
         out->n_voters += !m->islearner;

@@ -49,6 +49,8 @@ bool ask_is_under_repair(const Etcdserverpb__StatusResponse *status);
 /* When to stop waiting for a cluster, from now: after ASK_PATIENCE_MS, unless --timeout is given. */
 uint64_t ask_deadline_ms(const struct host *h);
 
+/* A repeated field of a reply, as a list that ends with NULL. */
+const char *const *ask_list(struct host *h, char *const *texts, size_t n);
 /* The client URLs of the members that have one. */
 const char *const *ask_urls_of(struct host *h, const struct known_member *members);
 /* Whether another member of this host's cluster answers at one of the URLs, while no cluster with a

@@ -17,7 +17,8 @@ void host_check_quorum_without(struct host *h, const struct target *cluster,
             continue;
         }
         bool is_ready = m->status != NULL && m->status->header->cluster_id == cluster->cluster_id &&
-                        m->status->leader != 0 && !ask_is_under_repair(m->status);
+                        m->status->header->member_id != self->id && m->status->leader != 0 &&
+                        !ask_is_under_repair(m->status);
         facts.n_others_ready += is_ready;
         missing = is_ready ? missing : string_list_with(h->arena, missing, m->url);
     }

@@ -149,7 +149,9 @@ static bool is_name(const char *text, size_t len_max)
 
 void host_set_name(struct host *h, const char *name)
 {
-    if (!is_name(name, NAME_BYTES_MAX)) {
+    /* An adopted member keeps the name that etcd has accepted. */
+    const char *saved = setting_in(h->saved, OPT_NAME->name);
+    if (!is_name(name, NAME_BYTES_MAX) && (saved == NULL || !str_eq(name, saved))) {
         host_fail(
             h,
             "%s is no name for a member. Give --name up to %u letters, digits, '.', '_' and '-'.",
@@ -200,7 +202,9 @@ static void choose_urls(struct host *h, const char *found)
 {
     const char *addresses[2];
     host_choose_addresses(h, found, addresses);
-    check_address(h, OPT_ADDRESS, addresses[0]);
+    if (!h->is_adopted || flag(&h->flags, OPT_ADDRESS)->changed) {
+        check_address(h, OPT_ADDRESS, addresses[0]);
+    }
     choose_url(h, OPT_CLIENT_PORT, OPT_ADVERTISE_CLIENT_URLS, OPT_LISTEN_CLIENT_URLS, addresses);
     choose_url(h, OPT_PEER_PORT, OPT_INITIAL_ADVERTISE_PEER_URLS, OPT_LISTEN_PEER_URLS, addresses);
 }

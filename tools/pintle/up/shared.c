@@ -83,11 +83,7 @@ static struct survey survey_members(struct host *h)
     const Etcdserverpb__AuthRoleListResponse *list = NULL;
     if (url != NULL && ask_call(h, url, "Auth/RoleList", NULL,
                                 &etcdserverpb__auth_role_list_response__descriptor, &list) == OK) {
-        const char **roles = xarena_calloc(h->arena, list->n_roles + 1, sizeof(*roles));
-        for (size_t i = 0; i < list->n_roles; i++) {
-            roles[i] = list->roles[i];
-        }
-        s.notes = notes_joined(h->arena, roles, NOTE_SETTINGS);
+        s.notes = notes_joined(h->arena, ask_list(h, list->roles, list->n_roles), NOTE_SETTINGS);
         s.voter_url = url;
     }
     h->ec = (struct err_ctx){{0}};

@@ -212,9 +212,27 @@ static void only_well_formed_roles_are_notes_or_revocations(void **state)
     assert_null(notes_of(a, names.roles, NOTE_RESTORED_FROM)[0]);
 }
 
+static void a_member_is_known_by_a_url_that_others_reach(void **state)
+{
+    const struct {
+        const char *const *urls, *chosen;
+    } rows[] = {
+        {STRINGS("http://127.0.0.1:2379", "http://192.0.2.1:2379"), "http://192.0.2.1:2379"},
+        {STRINGS("http://[::1]:2379", "http://localhost:2379", "https://m:1"), "https://m:1"},
+        {STRINGS("http://0.0.0.0:4001", "http://127.0.0.1:2379"), "http://192.0.2.7:4001"},
+        {STRINGS("http://localhost:2379"), "http://localhost:2379"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_string_equal(host_record_client_url(*state, rows[i].urls, "https://192.0.2.7:2380"),
+                            rows[i].chosen);
+    }
+    assert_null(host_record_client_url(*state, NULL, NULL));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_member_is_known_by_a_url_that_others_reach),
         cmocka_unit_test(the_files_of_release_0_7_are_read),
         cmocka_unit_test(an_invitation_whose_lines_were_joined_is_read_exactly),
         cmocka_unit_test(a_text_that_is_cut_anywhere_is_refused),
