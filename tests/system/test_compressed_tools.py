@@ -309,8 +309,11 @@ class Takeovers(Case):
 
     def test_the_preflight_converts_as_the_server_would(self):
         self.environment["TMPDIR"] = str(self.root)
-        words = ["preflight", *self.member().command()[1:], f"--from-snapshot={BACKUP}",
-                 SMALL_QUOTA, "--write-out=json"]
+        member = start(self.member())
+        member.stop()
+        self.tool("export", "--data-dir", member.data_dir)  # the preflight must find an etcd
+        words = ["preflight", *member.command()[1:], f"--from-snapshot={BACKUP}", SMALL_QUOTA,
+                 "--write-out=json"]
         plain = json.loads(self.tool(*words, program="", code=1))
         compressed = json.loads(self.tool(*words, COMPRESS, program=""))
         self.assertEqual(compressed["hash"], BACKUP_HASH)

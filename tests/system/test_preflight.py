@@ -436,6 +436,16 @@ class Command(PreflightCase):
         self.utl("import", *member.place)
         self.assertEqual(self.check(member)["verdict"], "incomplete")
 
+    def test_a_sound_snapshot_is_no_proof_for_a_directory_without_a_member(self):
+        """Debian's etcd has its data directory in the unit, and not in the file of its settings."""
+        member = self.exported()
+        snapshot = "--from-snapshot", f"{member.data}/member/snap/db"
+        self.assertEqual(self.check(member, *snapshot)["verdict"], "ready")
+        report = self.check(self.member(), *snapshot)
+        self.assertEqual((report["verdict"], failed_checks(report, "unchecked")),
+                         ("incomplete", ["source"]))
+        self.assertIn("pintle up --adopt", str(report))
+
     def test_import_without_a_quota_warns_of_growth(self):
         member = self.exported(1000)
         with unittest.mock.patch.dict(os.environ, ETCD_QUOTA_BACKEND_BYTES="8000000"):
