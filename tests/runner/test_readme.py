@@ -45,8 +45,14 @@ class Readme(unittest.TestCase):
                       (ROOT / "tests/kube/server/test_sandbox.py").read_text("utf-8"))
         self.assertIn('"README.md", "chart"',
                       (ROOT / "tests/kube/addons/chart_guide.py").read_text("utf-8"))
-        self.assertEqual(["try", "sandbox", "build", *followed, "chart"],
+        self.assertEqual(["try", "found", "adopt", "sandbox", "build", *followed, "chart"],
                          self.printed(README).split())
+
+    def test_the_first_screen_repeats_commands_of_the_manual(self):
+        for part, page in ("found", "operations.md"), ("adopt", "adopt.md"):
+            lines = (ROOT / "docs" / page).read_text("utf-8").splitlines()
+            for command in self.printed(README, part).splitlines():
+                self.assertIn(command.partition("#")[0].strip(), list(map(str.strip, lines)))
 
     def test_a_new_line_of_a_block_is_run(self):
         text = README.replace("sudo pintlectl snapshot", "pintlectl new\nsudo pintlectl snapshot")
