@@ -8,6 +8,7 @@ from fixtures import make_certificate, wait_for
 from fixtures.up import run
 from operators import (CERTIFICATE, ONE_CA, OPEN, PASSWORD, PLAIN, SERVER_ONLY, TWO_CAS,
                        OperatorsCase)
+from ports import free_ports
 
 
 def flags_of(host, *left_out):
@@ -177,6 +178,68 @@ class Adopted(OperatorsCase):
         self.assertEqual(self.keys(new), ["kept"])
         self.assertEqual([note for note in a.notes() if re.match("pintle/(holder|erased)", note)],
                          [])
+
+    def test_a_host_keeps_its_several_urls(self):
+        site = self.site(PLAIN)
+        a, b, c = map(site.add, "abc")
+        urls = [f"http://127.0.0.2:{c.peer_port}", c.peer_url]
+        several = dict.fromkeys(("listen-peer-urls", "initial-advertise-peer-urls"), ",".join(urls))
+        own = c.settings() | several | {"listen-client-urls": f"http://127.0.0.3:{c.port},{c.url}"}
+        c.settings = lambda: own
+        founders = f"--initial-cluster=a={a.peer_url},b={b.peer_url},c={urls[0]},c={urls[1]}"
+        for host in a, b, c:
+            host.launch_by_hand(founders)
+        for host in a, b, c:
+            host.wait_serving().adopt()
+
+        def listed():
+            return next(m["peerURLs"] for m in a.members() if m.get("name") == "c")
+
+        c.stop()
+        c.up("--snapshot-retention=9")
+        self.assertEqual(listed(), sorted(urls))
+        c.stop()
+        wait_for(lambda: a.succeeds("member", "remove", f"{self.ids(a)['c']:x}"), "the removal")
+        shutil.rmtree(c.data_dir)
+        c.up("--join", a.invite())
+        self.assertEqual(listed(), sorted(urls))
+        c.stop()
+        c.up("--address=127.0.0.4")
+        self.assertEqual(listed(), [c.peer_url, f"http://127.0.0.4:{c.peer_port}"])
+
+    def test_a_new_port_opens_no_further_address(self):
+        a = self.site(PLAIN).add("a")
+        own = a.settings() | {"listen-peer-urls": f"http://0.0.0.0:{a.peer_port}"}
+        a.settings = lambda: own
+        a.launch_by_hand(f"--initial-cluster=a={a.peer_url}").wait_serving().adopt().stop()
+        (a.port,) = free_ports(1)
+        a.up(f"--client-port={a.port}")
+        self.assertEqual(settings_of(a)["LISTEN_CLIENT_URLS"], a.url)
+
+    def test_a_move_keeps_the_urls_at_other_addresses(self):
+        a, _, c = self.adopted("abc", PLAIN)
+        c.stop()
+        local = f"http://127.0.0.3:{c.port}"
+        path = c.state_dir / "member.env"
+        start = "LISTEN_CLIENT_URLS='"
+        path.write_text(path.read_text().replace(start, f"{start}{local},"))
+        c.address = "127.0.0.2"
+        c.up(f"--address={c.address}")
+        self.assertEqual(settings_of(c)["LISTEN_CLIENT_URLS"], f"{local},{c.url}")
+        self.assertIn([c.peer_url], [member["peerURLs"] for member in a.members()])
+
+    def test_a_host_joins_a_leader_whose_client_port_has_no_metrics(self):
+        (port,) = free_ports(1)
+        a = self.sole(ONE_CA, CERTIFICATE, **{
+            "listen-client-http-urls": f"https://127.0.0.1:{port}", "promote-min-voters": 3})
+        b, c, new = map(a.site.add, "bcc")
+        invitation = a.invite()
+        for host in b, c:
+            host.up("--join", invitation, *flags_of(host))
+        a.wait_voters("abc")
+        c.kill()
+        self.refuses(new, "first remove that member", "up", "--join", invitation, "--replace",
+                     BRIEFLY, *flags_of(new))
 
     def test_a_host_that_the_peers_refuse_is_not_added(self):
         a = self.sole(TWO_CAS, OPEN)

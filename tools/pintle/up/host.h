@@ -238,6 +238,8 @@ const char *host_setting(const struct host *h, const struct flag_key *key);
 void host_set(struct host *h, const char *name, const char *value);
 /* The first URL of such a setting. */
 const char *host_url(struct host *h, const struct flag_key *key);
+/* All advertised peer URLs, sorted as in the member list. A known_member has the first. */
+const char **host_peer_urls(struct host *h);
 const char *const *host_read_settings(struct host *h, const char *path, bool *has_lines);
 /* Copy the AWS_ variables of the overrides file into this process's environment, so that a restore
  * reaches the bucket with the service's credentials. */

@@ -251,7 +251,7 @@ static void decide(struct host *h, struct join *j, const char *const *urls)
     const struct join_facts facts = {.target = &j->target,
                                      .data = j->data,
                                      .name = host_setting(h, OPT_NAME),
-                                     .peer_url = host_url(h, OPT_INITIAL_ADVERTISE_PEER_URLS),
+                                     .peer_url = str_or(host_peer_urls(h)[0], ""),
                                      .is_name_given = flag(&h->flags, OPT_NAME)->changed,
                                      .may_replace = flag_yes(&h->flags, OPT_REPLACE),
                                      .discard = flag_text(&h->flags, OPT_DISCARD)};
@@ -350,12 +350,12 @@ static void promote_waiting(struct host *h, const struct target *target)
 static enum err add_learner(struct host *h, const struct join *j)
 {
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
-    char *url = ASK_TEXT(host_url(h, OPT_INITIAL_ADVERTISE_PEER_URLS));
-    request.peerurls = &url;
-    request.n_peerurls = 1;
+    const char **urls = host_peer_urls(h);
+    request.peerurls = (char **)(uintptr_t)urls;
+    request.n_peerurls = string_list_count(urls);
     request.islearner = request.autopromote = true;
     h->added = (struct added_learner){
-        url, j->target.cluster_id,
+        urls[0], j->target.cluster_id,
         string_list_union(h->arena, STRINGS(j->target.url), j->target.voter_urls), false};
     enum err e = ask_call(h, j->target.url, "Cluster/MemberAdd", &request.base, NULL, NULL);
     if (e != OK && host_has_operators_tls(h) && strstr(h->ec.text, "too many learner") != NULL) {

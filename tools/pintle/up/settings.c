@@ -50,6 +50,16 @@ const char *host_url(struct host *h, const struct flag_key *key)
     return str_trim(h->arena, str_of_slice(h->arena, slice_of(urls, strcspn(urls, ","))));
 }
 
+const char **host_peer_urls(struct host *h)
+{
+    const char **urls = str_split(h->arena, host_setting(h, OPT_INITIAL_ADVERTISE_PEER_URLS), ',');
+    for (const char **url = urls; *url != NULL; url++) {
+        *url = str_trim(h->arena, *url);
+    }
+    qsort(urls, string_list_count(urls), sizeof(*urls), string_list_order);
+    return urls;
+}
+
 /* --- files --- */
 
 const char *const *host_read_settings(struct host *h, const char *path, bool *has_lines)
@@ -171,6 +181,31 @@ static void check_address(struct host *h, const struct flag_key *key, const char
     }
 }
 
+/* An adopted member may have several URLs, with and without TLS, and keeps them all. Those whose host
+ * is in `old` get `address`. Those with the port of the first one get `port`, unless that is 0. */
+static void move_urls(struct host *h, const struct flag_key *key, const char *const *old,
+                      const char *address, int64_t port)
+{
+    struct arena *a = h->arena;
+    const char **urls = str_split(a, str_or(setting_in(h->settings, key->name), ""), ',');
+    const struct slice first_port = url_split(slice_str(str_or(urls[0], ""))).host.port;
+    for (const char **url = urls; *url != NULL; url++) {
+        const struct url parts = url_split(slice_str(str_trim(a, *url)));
+        const char *name = str_of_slice(a, parts.host.name);
+        bool moves = str_in(name, old) && !str_eq(name, address);
+        bool takes_port = port != 0 && slice_eq(parts.host.port, first_port);
+        int64_t own_port = 0;
+        if ((moves || takes_port) && str_to_int(str_of_slice(a, parts.host.port), &own_port)) {
+            *url =
+                str_printf(a, "%s://%s", str_of_slice(a, parts.scheme),
+                           str_host_port(a, moves ? address : name, takes_port ? port : own_port));
+        }
+    }
+    if (setting_in(h->settings, key->name) != NULL) {
+        host_set(h, key->name, str_join(a, urls, ","));
+    }
+}
+
 static void choose_url(struct host *h, const struct flag_key *port_flag,
                        const struct flag_key *advertised, const struct flag_key *listening,
                        const char *const addresses[2])
@@ -183,15 +218,17 @@ static void choose_url(struct host *h, const struct flag_key *port_flag,
         host_fail(h, "--%s takes a number from 1 to 65535", port_flag->name);
     }
     const char *scheme = certificates_invited_scheme(h, advertised);
-    bool is_kept = scheme == NULL && host_has_operators_tls(h) &&
-                   setting_in(h->settings, advertised->name) != NULL;
-    /* An adopted member may have several URLs, which stay until a flag says otherwise. */
-    if (is_kept && !flag(&h->flags, port_flag)->changed && !flag(&h->flags, OPT_ADDRESS)->changed &&
-        !flag(&h->flags, OPT_LISTEN_ADDRESS)->changed) {
+    if (scheme == NULL && host_has_operators_tls(h) &&
+        setting_in(h->settings, advertised->name) != NULL) {
+        const char *const old[] = {host_in(h, OPT_INITIAL_ADVERTISE_PEER_URLS),
+                                   host_in(h, OPT_LISTEN_PEER_URLS)};
+        bool moves = !str_eq(old[0], addresses[0]);
+        port = flag(&h->flags, port_flag)->changed ? port : 0;
+        move_urls(h, advertised, STRINGS(old[0]), addresses[0], port);
+        move_urls(h, listening, STRINGS(old[1], moves ? old[0] : NULL), addresses[1], port);
         return;
     }
-    scheme =
-        is_kept && str_starts(host_url(h, advertised), "http:") ? "http" : str_or(scheme, "https");
+    scheme = str_or(scheme, "https");
     host_set(h, advertised->name,
              str_printf(h->arena, "%s://%s", scheme, str_host_port(h->arena, addresses[0], port)));
     host_set(h, listening->name,

@@ -1,6 +1,7 @@
 /* up.c - `pintle up` without --join: found a cluster, or start a member with what has changed. */
 #include <inttypes.h>
 
+#include "base/string_list.h"
 #include "recovery/backup/archive.h"
 #include "recovery/migrate/survivor.h"
 #include "tools/pintle/state/keys.h"
@@ -115,15 +116,25 @@ static void found(struct host *h, const struct local_data *data)
 
 /* --- a member --- */
 
+/* A known_member has only one of several URLs, so the saved settings must show a change of another. */
+static bool is_listed_at_own_urls(struct host *h, const struct known_member *self)
+{
+    const char *name = OPT_INITIAL_ADVERTISE_PEER_URLS->name;
+    const char **urls = host_peer_urls(h);
+    return str_in(self->peer_url, urls) &&
+           (urls[1] == NULL ||
+            str_eq(str_or(setting_in(h->saved, name), ""), setting_in(h->settings, name)));
+}
+
 void host_announce_address(struct host *h, const struct target *cluster, uint64_t member_id)
 {
     const struct known_member *self = host_record_find(cluster->members, member_id);
     Etcdserverpb__MemberUpdateRequest request = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
-    char *url = ASK_TEXT(host_url(h, OPT_INITIAL_ADVERTISE_PEER_URLS));
+    const char **urls = host_peer_urls(h);
     request.id = member_id;
-    request.peerurls = &url;
-    request.n_peerurls = 1;
-    if (self == NULL || str_eq(self->peer_url, url)) {
+    request.peerurls = (char **)(uintptr_t)urls;
+    request.n_peerurls = string_list_count(urls);
+    if (self == NULL || is_listed_at_own_urls(h, self)) {
         return;
     }
     if (!flag(&h->flags, OPT_ADDRESS)->changed && !flag(&h->flags, OPT_PEER_PORT)->changed &&
@@ -158,8 +169,7 @@ static void start(struct host *h, const char *voter_url)
     host_check_restart(h);
     /* Up to here, nothing was changed. */
     host_note_cas(h);
-    if (self != NULL && !str_eq(self->peer_url, host_url(h, OPT_INITIAL_ADVERTISE_PEER_URLS)) &&
-        host_has_changes(h)) {
+    if (self != NULL && !is_listed_at_own_urls(h, self) && host_has_changes(h)) {
         const struct target cluster = ask_own_cluster(h);
         host_announce_address(h, &cluster, h->record.member_id);
     }
