@@ -77,7 +77,7 @@ static const char *history_advice(struct judge *j, const struct member_view *m)
     if (follows_quota > 0) {
         return "History is already compacted early, down to five minutes.";
     }
-    if (follows_quota == 0 && judge_is_made_by_up(j)) {
+    if (follows_quota == 0 && judge_is_made_by_up(j) && !judge_has_unadopted(j)) {
         return "To compact them in time from now on, run `sudo pintle up "
                "--auto-compaction-retention auto` on each host.";
     }
@@ -271,7 +271,8 @@ void alarms_check_compaction(struct judge *j, const struct member_view *leader)
                   TEXT("It keeps %.0f revisions of %.0f keys.%s", n_revisions, x->n_keys,
                        tells_setting ? "" : " This fault stays until the next compaction."),
                   "Limit the age of the history, which needs restarts.");
-        bool takes_auto = judge_is_made_by_up(j) && !isnan(x->compacts_near_quota);
+        bool takes_auto =
+            judge_is_made_by_up(j) && !judge_has_unadopted(j) && !isnan(x->compacts_near_quota);
         judge_add_setting(j, f, "To keep eight hours", "auto-compaction-retention",
                           takes_auto ? "auto" : "8h", NULL);
     }

@@ -128,9 +128,8 @@ static const char *copy_label(const char *value, char *out, size_t size)
     return value + (*value == '"');
 }
 
-static void add_fault(struct metric_facts *metrics, const char *labels, double value)
+static void add_fault(struct metric_facts *metrics, const char *labels, struct reported_fault f)
 {
-    struct reported_fault f = {.is_critical = value > 1};
     labels = after(copy_label(labels, f.kind, sizeof(f.kind)), ",title=\"");
     labels = after(copy_label(str_or(labels, ""), f.title, sizeof(f.title)), ",fix=\"");
     if (labels != NULL && metrics->n_faults < FACTS_FAULTS) {
@@ -223,6 +222,8 @@ static void add_peer(struct metric_facts *metrics, const char *series, double va
         p->sent_bytes = value;
     } else if (str_starts(name, "snapshot_size_bytes{")) {
         p->size_bytes = value;
+    } else if (str_starts(name, "runs_etcd{")) {
+        p->may_run_etcd = value > 0;
     }
 }
 
@@ -253,7 +254,11 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
     metrics->member_id = id != NULL ? strtoull(id, NULL, 16) : metrics->member_id;
     const char *reported = after(series, "pintle_up_fault{fault=\"");
     if (reported != NULL) {
-        add_fault(metrics, reported, value);
+        add_fault(metrics, reported, (struct reported_fault){.is_critical = value > 1});
+    }
+    reported = after(series, "pintle_up_advice{advice=\"");
+    if (reported != NULL) {
+        add_fault(metrics, reported, (struct reported_fault){.is_advice = true});
     }
     struct slice fault = label_of(series, BUCKET_SERIES "fault{fault=\"");
     if (fault.len > 0) {

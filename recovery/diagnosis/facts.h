@@ -59,14 +59,14 @@ struct certificate_facts {
 /* A fault that a member of `pintle up` has found itself (tools/pintle/state/round.h). */
 struct reported_fault {
     char kind[32], title[FACTS_PATH_BYTES], fix[FACTS_REPAIRS_BYTES]; /* longer texts are cut */
-    bool is_critical;
+    bool is_critical, is_advice;
 };
 
 /* What a member reports of its way to another (api/peer/report.c). An error is "" if there is none. */
 struct reported_peer {
     uint64_t id;
     bool is_in_contact; /* whichever side has connected; etcd and 0.7 report only this */
-    bool is_reached, is_sending;
+    bool is_reached, is_sending, may_run_etcd;
     double sent_bytes, size_bytes;
     char dial_error[FACTS_ERROR_BYTES], copy_error[FACTS_ERROR_BYTES];
 };
@@ -81,7 +81,7 @@ struct metric_facts {
     double n_keys, compact_revision, compacted_s, auto_compacts, compacts_near_quota;
     double quota_bytes, used_bytes, plain_bytes, pending_bytes;
     double backup_s, recent_sync_s;
-    double renews_certificates; /* 1 for a member of `pintle up` */
+    double renews_certificates; /* of a member of `pintle up`; 0: they are the operator's */
     double client_port_open, peer_port_open;
     /* The URLs of the members that a restore has left behind, each followed by a space. */
     char former_urls[FACTS_FORMER_BYTES];

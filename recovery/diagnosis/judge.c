@@ -2,6 +2,7 @@
 #include "recovery/diagnosis/judge.h"
 
 #include <ctype.h>
+#include <math.h>
 
 #include "base/shell_word.h"
 #include "base/string_list.h"
@@ -65,11 +66,50 @@ void judge_add_step(struct judge *j, struct store_finding *f, enum needs needs, 
     f->commands = string_list_concat(j->arena, f->commands, obstacle == NULL ? commands : NULL);
 }
 
+static bool is_adopted(const struct member_view *m)
+{
+    return m->metrics != NULL && m->metrics->renews_certificates == 0;
+}
+
+bool judge_is_adopted(const struct judge *j)
+{
+    bool is = false;
+    EACH_MEMBER (m, j->view) {
+        is |= is_adopted(m);
+    }
+    return is;
+}
+
+/* A member that is down counts as etcd unless an adopted one knows better. */
+bool judge_awaits_adoption(const struct judge *j, const struct member_view *m)
+{
+    if (m == NULL || !judge_is_adopted(j)) {
+        return false;
+    }
+    bool awaits = true;
+    EACH_MEMBER (other, j->view) {
+        awaits &= !is_adopted(other) || metric_facts_peer(other->metrics, m->id).may_run_etcd;
+    }
+    return m->metrics != NULL ? isnan(m->metrics->renews_certificates) : awaits;
+}
+
+bool judge_has_unadopted(const struct judge *j)
+{
+    bool has = false;
+    EACH_MEMBER (m, j->view) {
+        has |= judge_awaits_adoption(j, m);
+    }
+    return has;
+}
+
 /* The name of the member's systemd unit. A member that is down cannot say whether it is etcd or
- * Pintle, so it is assumed to be the same as another member. */
+ * Pintle. Outside an adopted cluster, it is assumed to be the same as another member. */
 static const char *unit(const struct judge *j)
 {
     const struct metric_facts *metrics = j->member != NULL ? j->member->metrics : NULL;
+    if (metrics == NULL && judge_is_adopted(j)) {
+        return judge_awaits_adoption(j, j->member) ? "etcd" : "pintle";
+    }
     EACH_MEMBER (m, j->view) {
         metrics = metrics != NULL ? metrics : m->metrics;
     }
@@ -101,18 +141,23 @@ void judge_add_setting(struct judge *j, struct store_finding *f, const char *pur
         commands = only_last;
     } else if (judge_is_made_by_up(j)) {
         commands = by_up;
+        text = j->member == NULL && judge_has_unadopted(j)
+                   ? TEXT("%s, set %s and restart each member that is not adopted yet, and run "
+                          "on the other hosts, all in turn:",
+                          purpose, variable)
+                   : text;
     }
     judge_add_step(j, f, NEEDS_SPARE_VOTER, text, commands);
 }
 
-/* The members of `pintle up` renew their own certificates, so any member's metrics can show it. */
+/* Only the members of `pintle up` say whether they renew their certificates. */
 bool judge_is_made_by_up(const struct judge *j)
 {
-    bool renews = j->view->facts->is_on_host;
+    bool is = j->view->facts->is_on_host;
     EACH_MEMBER (m, j->view) {
-        renews |= m->metrics != NULL && m->metrics->renews_certificates > 0;
+        is |= m->metrics != NULL && !isnan(m->metrics->renews_certificates);
     }
-    return renews;
+    return is && !judge_awaits_adoption(j, j->member);
 }
 
 static const char *host_of(struct judge *j, const char *url)
@@ -160,11 +205,14 @@ const char *judge_restart(struct judge *j, bool waits)
                   TEXT("sudo systemctl restart %s%s", waits ? "" : "--no-block ", unit(j)));
 }
 
-/* The invitation comes from the best informed member. Its peer URL names its host better than the
- * address at which it was asked, which may be a tunnel's. */
+/* The invitation comes from the best informed member, or else from an adopted one. Its peer URL names
+ * its host better than the address at which it was asked, which may be a tunnel's. */
 const char *judge_join(struct judge *j)
 {
     const struct member_view *m = j->view->best_informed;
+    EACH_MEMBER (other, j->view) {
+        m = judge_awaits_adoption(j, m) && is_adopted(other) && other->status != NULL ? other : m;
+    }
     const char *host =
         m == NULL ? "MEMBER" : host_of(j, m->peer_url[0] != '\0' ? m->peer_url : m->address);
     return TEXT("ssh %s sudo pintle invite | sudo pintle up --join -", shell_word(j->arena, host));

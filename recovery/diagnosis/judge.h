@@ -49,6 +49,12 @@ void judge_add_step(struct judge *j, struct store_finding *f, enum needs needs, 
 void judge_add_setting(struct judge *j, struct store_finding *f, const char *purpose,
                        const char *flag, const char *value, const char *last);
 
+/* Whether a member says that the cluster has the operator's certificates, or none. */
+bool judge_is_adopted(const struct judge *j);
+/* Whether `m` is in such a cluster, and `pintle up` has not taken its host over. `m` may be NULL. */
+bool judge_awaits_adoption(const struct judge *j, const struct member_view *m);
+bool judge_has_unadopted(const struct judge *j); /* any member awaits its adoption */
+/* Whether the commands of `pintle up` work on the host of j->member, or else on some host. */
 bool judge_is_made_by_up(const struct judge *j);
 bool judge_is_pod(struct judge *j);
 /* What follows "run" for the next two commands: " on its host", or "" for a pod. */

@@ -169,9 +169,11 @@ static const char *reach_advice(struct judge *j, const struct member_view *m)
     if (!judge_is_made_by_up(j) || !j->view->is_led) {
         return "Check its host and the network.";
     }
-    return TEXT("Check its host and the network. If the host is lost, run `%s --replace --name %s` "
-                "on a new one.",
-                judge_join(j), shell_word(j->arena, m->name));
+    return TEXT(
+        "Check its host and the network. If the host is lost, run `%s --replace --name %s` "
+        "on a new one%s.",
+        judge_join(j), shell_word(j->arena, m->name),
+        judge_is_adopted(j) ? ", with the flags for any certificates and login that it needs" : "");
 }
 
 static void check_reach(struct judge *j, const struct member_view *m)
@@ -306,7 +308,9 @@ static void check_clients(struct judge *j, const struct member_view *m)
                   TEXT("It is connected to %s, and cannot connect again after %s.", m->name,
                        time_text(j, c->until_s)),
                   TEXT("Give it a new certificate%s, and let it reconnect.",
-                       judge_is_made_by_up(j) ? " from `sudo pintle invite --user`" : ""));
+                       judge_is_made_by_up(j) && !judge_is_adopted(j)
+                           ? " from `sudo pintle invite --user`"
+                           : ""));
         }
     }
 }
@@ -322,10 +326,13 @@ static void check_reported(struct judge *j, const struct member_view *m)
         while (same != NULL && !str_eq(same->title, title)) {
             same = same->next;
         }
+        enum store_level level = f->is_advice     ? STORE_ADVICE
+                                 : f->is_critical ? STORE_BAD
+                                                  : STORE_WARN;
         if (same == NULL) {
-            judge_report(j, (struct store_finding){
-                                ESCAPED(f->kind), f->is_critical ? STORE_BAD : STORE_WARN, title,
-                                "", ESCAPED(f->fix), .member = f->is_critical ? m : NULL});
+            judge_report(j,
+                         (struct store_finding){ESCAPED(f->kind), level, title, "", ESCAPED(f->fix),
+                                                .member = f->is_critical ? m : NULL});
         }
     }
 }
@@ -344,7 +351,7 @@ static void check_certificates(struct judge *j, const struct member_view *m)
             TEXT("%s is valid until %s.", c->file[0] != '\0' ? ESCAPED(c->file) : "Its --cert-file",
                  time_text(j, c->until_s)),
             "Replace the file on its host (\"Certificate rotation\" in docs/by-hand.md).");
-        if (judge_is_made_by_up(j)) {
+        if (judge_is_made_by_up(j) && !judge_is_adopted(j)) {
             f->fix = "The member should have renewed it. Correct its clock, or what the first "
                      "command shows on its host.";
             f->commands = string_list_with(j->arena, NULL, judge_log(j, "certificate"));
@@ -469,6 +476,20 @@ static void check_bucket(struct judge *j, const struct bucket_verdict *b)
     }
 }
 
+static void check_adoption(struct judge *j, const struct member_view *m)
+{
+    if (judge_awaits_adoption(j, m)) {
+        const char *title = TEXT("%s %s", m->name,
+                                 m->metrics->is_pintle ? "is not adopted yet" : "still runs etcd");
+        judge_add_step(j,
+                       judge_report(j, (struct store_finding){"adoption", STORE_ADVICE, title, "",
+                                                              "", .member = m}),
+                       NEEDS_SPARE_VOTER,
+                       "To see the plan, run on its host, with an administrator's flags:",
+                       STRINGS("sudo pintle up --adopt"));
+    }
+}
+
 /* One open member exposes the whole store, so each port is reported once. */
 static void check_open_ports(struct judge *j)
 {
@@ -504,7 +525,8 @@ static void report_leaderless(struct judge *j)
     const char *last_resort =
         judge_is_pod(j) ? "follow \"Recover from the loss of most volumes\" in docs/chart.md"
         : judge_is_made_by_up(j)
-            ? "run `sudo pintle recover` on a survivor, which first prints a plan"
+            ? TEXT("run `sudo pintle recover` on a%s survivor, which first prints a plan",
+                   judge_is_adopted(j) ? "n adopted" : "")
             : "stop a survivor, and run `sudo pintleutl recover /var/lib/pintle` "
               "there (\"Recover a lost quorum\" in docs/by-hand.md)";
     const struct store_view *v = j->view;
@@ -594,6 +616,7 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
             check_certificates(j, m);
             alarms_check_compression(j, m);
             check_backups(j, m);
+            check_adoption(j, m);
         }
         check_name(j, m);
     }

@@ -17,6 +17,7 @@ enum store_level {
     STORE_BAD,       /* clients fail now */
     STORE_WARN,      /* they may fail later, or after one more fault */
     STORE_UNCHECKED, /* not a fault, but something that could not be checked */
+    STORE_ADVICE,    /* not a fault, but something that an adopted cluster lacks */
 };
 
 struct store_finding {
@@ -29,7 +30,7 @@ struct store_finding {
     struct store_finding *next;
 };
 
-/* The findings with the worst first. NULL: all is well. */
+/* The findings with the worst first. NULL: there are none. */
 const struct store_finding *store_findings_of(struct arena *a, const struct store_view *view);
 
 #endif

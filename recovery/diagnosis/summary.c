@@ -10,12 +10,12 @@
 
 static const char *const reach_names[REACH_UNSTARTED + 1] = {
     "up", "asking", "down", "silent", "running", "refuses", "misplaced", "foreign", "unstarted"};
-static const char *const level_names[STORE_UNCHECKED + 1] = {"bad", "warn", "unchecked"};
+static const char *const level_names[STORE_ADVICE + 1] = {"bad", "warn", "unchecked", "advice"};
 
 const char *store_health_of(const struct member_view *m, const struct store_finding *findings)
 {
     for (const struct store_finding *f = findings; f != NULL; f = f->next) {
-        if (f->member == m && f->level != STORE_UNCHECKED) {
+        if (f->member == m && f->level <= STORE_WARN) {
             return f->kind;
         }
     }
@@ -94,11 +94,12 @@ static void add_member(struct bytes *out, const struct member_view *m, const cha
     bytes_add_str(out, "}");
 }
 
-static void add_findings(struct bytes *out, const struct store_finding *first, bool unchecked)
+static void add_findings(struct bytes *out, const struct store_finding *first,
+                         enum store_level from, enum store_level to)
 {
     const char *separator = "";
     for (const struct store_finding *f = first; f != NULL; f = f->next) {
-        if ((f->level == STORE_UNCHECKED) != unchecked) {
+        if (f->level < from || f->level > to) {
             continue;
         }
         bytes_printf(out, "%s{\"kind\":\"%s\"", separator, f->kind);
@@ -132,8 +133,10 @@ void store_summary_json(struct bytes *out, const struct store_view *view,
                view->n_voters > 0 ? (double)view->n_answering_voters : NAN);
     add_number(out, "bucket_lag_s", view->bucket.best != NULL ? view->bucket.lag_s : NAN);
     bytes_add_str(out, ",\"faults\":[");
-    add_findings(out, findings, false);
+    add_findings(out, findings, STORE_BAD, STORE_WARN);
     bytes_add_str(out, "],\"unchecked\":[");
-    add_findings(out, findings, true);
+    add_findings(out, findings, STORE_UNCHECKED, STORE_UNCHECKED);
+    bytes_add_str(out, "],\"advice\":[");
+    add_findings(out, findings, STORE_ADVICE, STORE_ADVICE);
     bytes_add_str(out, "]");
 }

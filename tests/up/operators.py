@@ -22,6 +22,7 @@ PLAIN, SERVER_ONLY, ONE_CA, TWO_CAS = "plain", "server only", "one CA", "two CAs
 # The kinds of authentication. CERTIFICATE needs ONE_CA or TWO_CAS.
 OPEN, PASSWORD, CERTIFICATE = "open", "password", "certificate"
 ROOT_PASSWORD = "root's secret $1"
+DAYS = 365  # `status` warns of a certificate that has less than 30 left
 
 
 def variable_of(flag):
@@ -40,13 +41,13 @@ class Site:
         self.is_mutual = tls in (ONE_CA, TWO_CAS)
         if pki is None and tls != PLAIN:
             for stem in {self.ca, self.peer_ca}:
-                make_certificate(stem, f"/CN=Example {stem.name}")
+                make_certificate(stem, f"/CN=Example {stem.name}", days=DAYS)
             self.issue_client("root")
 
     def issue_client(self, user):
         """Returns the stem of the files."""
         return make_certificate(self.pki / f"user-{user}", f"/CN={user}", self.ca,
-                                ["extendedKeyUsage=clientAuth"])
+                                ["extendedKeyUsage=clientAuth"], DAYS)
 
     def admin(self):
         """pintlectl's flags for an administrator, by their names."""
@@ -107,7 +108,8 @@ class OperatorsHost(Host):
         pairs = (self.server_stem, self.site.ca), (self.peer_stem, self.site.peer_ca)
         for stem, issuer in pairs if self.site.tls != PLAIN else ():
             make_certificate(f"{stem}-next", f"/CN={self.name}", issuer, [
-                f"subjectAltName=IP:{self.address}", "extendedKeyUsage=serverAuth,clientAuth"])
+                f"subjectAltName=IP:{self.address}", "extendedKeyUsage=serverAuth,clientAuth"],
+                DAYS)
             for ending in "key", "crt":
                 os.replace(f"{stem}-next.{ending}", f"{stem}.{ending}")
 

@@ -94,10 +94,10 @@ enum err operations_read(struct flag_set *f, struct operations *out, struct err_
         .priority_requests = flag_gate(f, GATE_PRIORITY_REQUEST),
     };
     const char *retention = flag_text(f, OPT_AUTO_COMPACTION_RETENTION);
-    bool is_auto = str_eq(retention, RETENTION_AUTO);
+    bool is_auto = str_eq(retention, RETENTION_AUTO) || has_default_of_up(f); /* an adopted member may have another mode */
     enum err e = retention_read(is_auto ? "periodic" : flag_text(f, OPT_AUTO_COMPACTION_MODE), is_auto ? SAVED_RETENTION_DEFAULT : retention,
                                 &out->auto_compact, ec);
-    if (out->auto_compact.mode == AUTO_COMPACT_PERIODIC && (is_auto || has_default_of_up(f))) {
+    if (out->auto_compact.mode == AUTO_COMPACT_PERIODIC && is_auto) {
         out->auto_compact.mode = AUTO_COMPACT_BOUNDED;
     }
     return e;

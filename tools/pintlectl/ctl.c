@@ -200,8 +200,8 @@ static const char *user_of(struct ctl *ctl)
     return str_trim(ctl->arena, user);
 }
 
-/* On a host of `pintle up`, root's certificate is the default. It is shown only to the members in
- * the host's record, and never to another endpoint. */
+/* On a host of `pintle up`, root's certificate or the stored credentials are the default. They are
+ * shown only to the members in the host's record, and never to another endpoint. */
 static void use_local_host(struct ctl *ctl)
 {
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_DISCOVERY_SRV, OPT_CACERT, OPT_CERT, OPT_KEY, OPT_USER,
@@ -221,15 +221,18 @@ static void use_local_host(struct ctl *ctl)
         o->endpoints = ctl->host.endpoints;
         o->n_endpoints = string_list_count(o->endpoints);
     } else if (!has_endpoints && geteuid() != 0 && files_exist(SYSTEM_SETTINGS)) {
-        advise("this host's member needs a certificate", "only root can read " SYSTEM_STATE_DIR,
-               "run the command with sudo, or use the files of `pintle invite --user`");
+        advise("this host's member may need credentials", "only root can read " SYSTEM_STATE_DIR,
+               "run the command with sudo, or give --endpoints and your own credentials");
     }
     bool are_members = ctl->host.endpoints != NULL;
     for (size_t i = 0; i < o->n_endpoints; i++) {
         are_members = are_members && str_in(o->endpoints[i], ctl->host.endpoints);
     }
+    ctl->has_host_login = are_members;
     if (are_members) {
         o->client.tls = ctl->host.member.tls;
+        o->user = ctl->host.member.user; /* PINTLE_USER_FILE may yet replace these two */
+        o->password = o->user != NULL ? str_or(ctl->host.member.password, "") : NULL;
     }
 }
 

@@ -44,6 +44,7 @@ struct ctl {
     bool environment_applied;
     struct local_host host; /* from ctl_configure on, unless flags say how to log in */
     bool uses_host;         /* the endpoints are those of `host`, because none was given */
+    bool has_host_login;    /* the credentials are those of `host` */
 };
 
 /* Print "Error: ..." and end. */

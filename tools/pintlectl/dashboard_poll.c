@@ -198,11 +198,21 @@ static void *run_probe(void *arg)
     struct probe *probe = arg;
     struct source *s = probe->source;
     struct poller *p = s->poller;
-    struct asker *asker = asker_create(&p->options, s->target, p->timeout_ns);
+    struct asker *asker = NULL;
+    bool was_former = false;
     unsigned period_ms = questions[probe->question].period_ms;
     uint64_t due_ms = 0;
     pthread_mutex_lock(&p->lock);
     while (!s->is_retired) {
+        /* Anybody may have a former member's address by now, so it gets no password or token. */
+        if (asker == NULL || was_former != is_only_former(s)) {
+            struct conn_options options = p->options;
+            was_former = is_only_former(s);
+            options.user = was_former ? NULL : options.user;
+            options.token = was_former ? NULL : options.token;
+            asker_destroy(&asker);
+            asker = asker_create(&options, s->target, p->timeout_ns);
+        }
         if (now_ms() >= due_ms && may_ask_now(p, probe, now_ms())) {
             due_ms = ask(p, probe, asker);
         }
@@ -369,9 +379,9 @@ static struct answer read_recorded(struct arena *a)
  * Passwords are left out, and --user then prompts for one. */
 static const char *command_of(const struct ctl *ctl)
 {
-    /* Ordinary users cannot read the packaged service's key, hence sudo. But sudo would drop
+    /* Ordinary users cannot read the packaged service's credentials, hence sudo. But sudo would drop
      * ETCDCTL_ENDPOINTS, and a user who has that set here is already in a shell of root. */
-    bool needs_sudo = ctl->host.is_system && ctl->options.client.tls.key_file != NULL &&
+    bool needs_sudo = ctl->host.is_system && ctl->has_host_login &&
                       str_or(getenv("ETCDCTL_ENDPOINTS"), "")[0] == '\0';
     const char *command = needs_sudo ? "sudo pintlectl" : "pintlectl";
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_CACERT, OPT_CERT, OPT_KEY, OPT_USER)) {

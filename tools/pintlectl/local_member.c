@@ -12,6 +12,7 @@
 #include "base/url.h"
 #include "tools/lib/report/collect.h"
 #include "tools/lib/report/settings.h"
+#include "tools/pintle/state/admin.h"
 #include "tools/pintle/state/record.h"
 #include "tools/pintlectl/advice.h"
 
@@ -61,11 +62,23 @@ static const char *first_url(const struct settings *s, const char *name)
     return urls != NULL ? str_trim(s->arena, str_split(s->arena, urls, ',')[0]) : NULL;
 }
 
-static struct client_tls root_tls(struct arena *a, const char *state_dir)
+/* Gives `m` the credentials of a state directory. The record says which kind they are, because the
+ * files of another kind may be left from an earlier cluster. */
+static void take_credentials(struct arena *a, const char *state_dir, struct local_member *m)
 {
-    return (struct client_tls){.ca_file = path_join(a, state_dir, STATE_CLIENT_CA),
-                               .cert_file = path_join(a, state_dir, STATE_ROOT ".crt"),
-                               .key_file = path_join(a, state_dir, STATE_ROOT ".key")};
+    struct admin admin = {.tls = {.ca_file = path_join(a, state_dir, STATE_CLIENT_CA),
+                                  .cert_file = path_join(a, state_dir, STATE_ROOT ".crt"),
+                                  .key_file = path_join(a, state_dir, STATE_ROOT ".key")}};
+    struct host_record record;
+    struct err_ctx ec = {{0}};
+    if (host_record_load(a, state_dir, &record, &ec) == OK && record.cas.name != NULL) {
+        const char *unread = NULL; /* the member's refusal then says what is missing */
+        admin = admin_load(a, state_dir, &unread);
+    }
+    admin.tls.detour = m->tls.detour;
+    m->tls = admin.tls;
+    m->user = admin.user;
+    m->password = admin.password;
 }
 
 struct local_member local_member_find(struct arena *a, const char *const *settings_files)
@@ -79,8 +92,6 @@ struct local_member local_member_find(struct arena *a, const char *const *settin
         s.n = 0; /* a member with a configuration file ignores its variables */
         read_settings(&s, config_file, true);
     }
-    /* With a state directory, the member's own certificate lacks clientAuth, so root's is used
-     * instead. */
     const char *state_dir = value_of(&s, "state-dir");
     const struct client_tls own = {.ca_file = value_of(&s, "trusted-ca-file"),
                                    .cert_file = value_of(&s, "cert-file"),
@@ -89,10 +100,13 @@ struct local_member local_member_find(struct arena *a, const char *const *settin
                              .listen_url = first_url(&s, "listen-client-urls"),
                              .metrics_url = first_url(&s, "listen-metrics-urls"),
                              .backups = value_of(&s, "snapshot-dir"),
-                             .tls = state_dir != NULL ? root_tls(a, state_dir) : own};
+                             .tls = own};
     m.endpoint = str_or(m.endpoint, m.listen_url);
     m.tls.detour =
         detour_between(a, str_or(m.endpoint, ""), str_or(value_of(&s, "listen-client-urls"), ""));
+    if (state_dir != NULL) { /* the member's own certificate may lack clientAuth */
+        take_credentials(a, state_dir, &m);
+    }
     return m;
 }
 
@@ -147,9 +161,7 @@ struct local_host local_host_find(struct arena *a)
             "give --endpoints, --cacert, --cert and --key, or run the command on another member");
     } else if (record.phase == PHASE_ADDED || record.phase == PHASE_MEMBER) {
         h.endpoints = endpoints_in(a, &record, h.member.endpoint);
-        const char *detour = h.member.tls.detour;
-        h.member.tls = root_tls(a, dir);
-        h.member.tls.detour = detour;
+        take_credentials(a, dir, &h.member);
         warn_if_moved(a, str_or(h.member.listen_url, ""));
     }
     return h;

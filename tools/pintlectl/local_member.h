@@ -19,9 +19,10 @@ struct local_member {
     const char *listen_url; /* its first listener for clients */
     const char *metrics_url; /* its first listener for metrics alone */
     const char *backups;     /* the directory of its scheduled backups */
-    /* The client port's CA and certificate. With a state directory, the certificate is root's.
-     * Its detour leads from `endpoint` to where the member listens. */
+    /* The client port's CA and certificate. With a state directory, the certificate is root's, or
+     * the one in the stored credentials. Its detour leads from `endpoint` to where the member listens. */
     struct client_tls tls;
+    const char *user, *password; /* of the stored credentials */
 };
 
 /* `settings_files` ends with NULL. A later setting overrides an earlier one. */

@@ -108,8 +108,11 @@ static const char *aim_at_local_member(struct ctl *ctl, const char *const *setti
     struct client_tls *tls = &ctl->options.client.tls;
     if (m.endpoint != NULL && !(ctl->uses_host && str_eq(m.endpoint, ctl->host.endpoints[0]))) {
         /* These settings are not those of the member that `pintle up` made, so drop that member's
-         * TLS files. */
+         * TLS files and its stored login. */
         *tls = ctl->uses_host ? m.tls : *tls;
+        if (ctl->options.user == ctl->host.member.user) {
+            ctl->options.user = ctl->options.password = NULL;
+        }
         ctl->options.endpoints = string_list_with(ctl->arena, NULL, m.endpoint);
         ctl->options.n_endpoints = 1;
         tls->context = NULL; /* the files may change */

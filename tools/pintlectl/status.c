@@ -128,9 +128,13 @@ static void print_text(struct arena *a, const struct store_view *view,
         }
     }
     print_backups(a, view);
-    (void)fputs(findings == NULL ? "\nNo faults.\n" : "", stdout);
+    (void)fputs(findings == NULL || findings->level == STORE_ADVICE ? "\nNo faults.\n" : "",
+                stdout);
     for (const struct store_finding *f = findings; f != NULL; f = f->next) {
-        (void)printf("\n%s: %s.\n", f->level == STORE_UNCHECKED ? "Not checked" : "Fault",
+        (void)printf("\n%s: %s.\n",
+                     f->level == STORE_ADVICE      ? "Advice"
+                     : f->level == STORE_UNCHECKED ? "Not checked"
+                                                   : "Fault",
                      f->title);
         if (f->detail[0] != '\0') {
             (void)printf("  %s\n", f->detail);
@@ -161,7 +165,8 @@ int ctl_status_run(struct ctl *ctl)
         print_text(a, &view, findings);
     }
     int code = 0;
-    if (findings != NULL) { /* they are sorted with the worst first */
+    if (findings != NULL &&
+        findings->level != STORE_ADVICE) { /* they are sorted with the worst first */
         code = findings->level == STORE_UNCHECKED ? EXIT_UNCHECKED : EXIT_ERROR;
     }
     /* Skip the exit handlers. The poller's threads may still be waiting for members, and use what

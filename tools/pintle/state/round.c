@@ -17,6 +17,14 @@ enum program round_program_of(const struct round *r, uint64_t id)
                                           : PROGRAM_UNKNOWN;
 }
 
+bool round_may_run_etcd(const struct round *r, uint64_t id)
+{
+    enum program program = round_program_of(r, id);
+    return keys_are_operators(&r->record.cas) && program != PROGRAM_PINTLE &&
+           (program == PROGRAM_ETCD ||
+            !str_in(r->record.cas.name, notes_of(r->arena, r->names.roles, NOTE_CA)));
+}
+
 void round_restrict(struct round *r, enum admission admits)
 {
     r->admits = admits > r->admits ? admits : r->admits;
@@ -79,21 +87,6 @@ enum err round_apply(struct round *r, Etcdserverpb__InternalRaftRequest request)
     return e;
 }
 
-/* A silent member may be etcd, unless the note of the cluster's name shows that all have run Pintle. */
-static bool is_being_adopted(const struct round *r)
-{
-    if (!keys_are_operators(&r->record.cas)) {
-        return false;
-    }
-    bool is_named = str_in(r->record.cas.name, notes_of(r->arena, r->names.roles, NOTE_CA));
-    bool is = false;
-    LINKED_EACH (m, r->record.members) {
-        enum program program = round_program_of(r, m->id);
-        is |= program == PROGRAM_ETCD || (program == PROGRAM_UNKNOWN && !is_named);
-    }
-    return is;
-}
-
 enum err round_set_note(struct round *r, const char *kind, const char *text, bool is_wanted)
 {
     Etcdserverpb__AuthRoleAddRequest add = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
@@ -102,8 +95,10 @@ enum err round_set_note(struct round *r, const char *kind, const char *text, boo
     if (str_in(add.name, r->names.roles) == is_wanted) {
         return OK;
     }
-    if (is_being_adopted(r)) {
-        return ERR_BUSY;
+    LINKED_EACH (m, r->record.members) {
+        if (round_may_run_etcd(r, m->id)) {
+            return ERR_BUSY;
+        }
     }
     return round_apply(
         r, (Etcdserverpb__InternalRaftRequest){.auth_role_add = is_wanted ? &add : NULL,

@@ -67,6 +67,9 @@ struct guard {
 enum program { PROGRAM_UNKNOWN, PROGRAM_ETCD, PROGRAM_PINTLE };
 /* What a member has last said that it runs. It is unknown if it was silent since this one's start. */
 enum program round_program_of(const struct round *r, uint64_t member_id);
+/* In a cluster with the operator's certificates, a silent member may run etcd until the note of the
+ * cluster's name shows that all have run Pintle. */
+bool round_may_run_etcd(const struct round *r, uint64_t member_id);
 
 void round_restrict(struct round *r, enum admission admits);
 /* Sets a gauge after this round. It drops to 0 after the first round that does not set it. `labels`

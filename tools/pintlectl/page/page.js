@@ -43,7 +43,7 @@ function blankView(verdict, faults) {
  * @returns {View}
  */
 function clusterView(state) {
-    const {faults, unchecked} = state;
+    const {faults, unchecked, advice} = state;
     const cluster = clusterOf(state, ageMs());
     // Only the metrics show failed backups and slow disks.
     const isSettled = cluster.leader && cluster.isListed && unchecked.length === 0 &&
@@ -52,7 +52,7 @@ function clusterView(state) {
         ? [faults[0].level, faults.length === 1 ? '1 fault' : `${faults.length} faults`]
         : isSettled ? ['good', 'Healthy'] : ['idle', 'Not all is known'];
     return {level, verdict, id: cluster.id, body: [
-        sections.faultList([...faults, ...unchecked]),
+        sections.faultList([...faults, ...unchecked, ...advice]),
         sections.summary(cluster),
         sections.memberTable(cluster),
         plots(cluster, pointer),

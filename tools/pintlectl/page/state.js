@@ -19,6 +19,7 @@
  * @property {number | null} bucket_lag_s null if no member has a bucket
  * @property {Fault[]} faults the worst first
  * @property {Fault[]} unchecked
+ * @property {Fault[]} advice
  */
 
 /**
@@ -61,7 +62,7 @@
  * @typedef {object} Fault
  * @property {string} [kind]
  * @property {string} [member] a name
- * @property {'bad' | 'warn' | 'unchecked'} level
+ * @property {'bad' | 'warn' | 'unchecked' | 'advice'} level
  * @property {string} title
  * @property {string} detail
  * @property {string} fix

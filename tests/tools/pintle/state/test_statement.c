@@ -89,6 +89,8 @@ static void test_a_sole_member_is_a_stray_unless_its_restore_gave_the_callers_up
     assert_false(statement_is_stray(a, &restored, 0xa, NULL));
     const struct statement named = parsed(a, "b b1 b2 9 2 https://c https://p operator-x\n");
     assert_false(statement_is_stray(a, &named, 0xa, NULL));
+    assert_true(statement_is_related(&named, &named));
+    assert_false(statement_is_related(&named, &plain));
     arena_destroy(&a);
 }
 
