@@ -297,7 +297,8 @@ static void check_clients(struct judge *j, const struct member_view *m)
             is_new &=
                 other->clients == NULL || !client_facts_has(other->clients, c->user, c->until_s);
         }
-        for (size_t k = 0; k < m->metrics->n_faults; k++) { /* the member may name it already */
+        /* The member may name it already. Its metrics may not have arrived yet. */
+        for (size_t k = 0; m->metrics != NULL && k < m->metrics->n_faults; k++) {
             is_new &= !str_starts(m->metrics->faults[k].title,
                                   TEXT("The certificate of the application %s ", c->user));
         }

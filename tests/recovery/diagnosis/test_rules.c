@@ -85,6 +85,9 @@ static const struct {
     {"one with a second less", {"client_x 12591999", ""}, ":client-certificate "},
     {"one client of two members", {"client_x 1|client_x 1", "client_x 1"}, ":client-certificate "},
     {"two clients", {"client_x 1", "client_y 1"}, ":client-certificate :client-certificate "},
+    {"a client of a member without metrics",
+     {"", "client_x 1|metrics_age 3501"},
+     ":client-certificate b:metrics "},
     {"only root learns of clients", {"client_x 1|clients_failure 3", ""}, ""},
     {"the clients are awaited", {"clients_age 9000|asked_since 1", ""}, "wait "},
 
