@@ -28,6 +28,7 @@ static const struct field {
 } fields[] = {
     {"cluster", FIELD_ID, AT(cluster_id)},
     {"cluster-name", FIELD_TEXT, AT(cas.name)},
+    {"authentication", FIELD_TEXT, AT(authentication)},
     {"self", FIELD_ID, AT(member_id)},
     {"history", FIELD_LIST, AT(histories)},
     {"left", FIELD_LIST, AT(left)},

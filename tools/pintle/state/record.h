@@ -99,6 +99,8 @@ struct host_record {
     /* Names and IP addresses that the member has advertised before, for that certificate too. */
     const char *const *former_addresses;
     const char *const *settings; /* only in an invitation: "flag=value" */
+    /* Only in an invitation with the operator's certificates: "on", or NULL if it was off. */
+    const char *authentication;
     const char *const *hosts; /* only in an invitation from before its cluster: their client URLs */
     /* The newest note of the shared settings (shared.h). The cluster may not have it yet. */
     const char *const *shared;

@@ -110,7 +110,9 @@ static void replace_notes(struct host *h, struct draft *d, const char *kind,
 
 static void edit(struct host *h, struct draft *d, const struct draft_edits *edits)
 {
-    enable_auth(h, d);
+    if (!keys_are_operators(&h->cas)) {
+        enable_auth(h, d);
+    }
     if (edits->is_copy) {
         replace_notes(h, d, NOTE_ANY, NULL);
     }

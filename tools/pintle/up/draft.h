@@ -15,6 +15,9 @@
 #include "recovery/migrate/store_file.h"
 #include "tools/pintle/up/host.h"
 
+/* Stands for the history of a backup that was made while a member of etcd remained. */
+#define UNNAMED_HISTORY "0000000000000000"
+
 struct draft {
     const char *scratch;      /* a directory that is removed when the process ends */
     const char *store_dir;    /* inside `scratch`; holds the engine's store */
@@ -50,9 +53,9 @@ struct draft_edits {
     bool is_recovery;
     bool is_copy; /* the source's notes are deleted, and its history is not noted */
 };
-/* Turn authentication on, write the notes, and build in h->swap.next the store and log of the only
- * member of the cluster `next`. The store's revision is raised to `revision`, unless that is 0. The
- * draft is dropped afterwards. */
+/* Write the notes, and build in h->swap.next the store and log of the only member of the cluster
+ * `next`. With CAs of its own, that gets the user root and authentication. The store's revision is
+ * raised to `revision`, unless that is 0. The draft is dropped afterwards. */
 void draft_finish(struct host *h, struct draft *d, const struct draft_edits *edits,
                   const struct host_record *next, int64_t revision);
 /* Give the draft up, and remove its files. */

@@ -170,7 +170,8 @@ static void read_snapshot(struct host *h, struct draft *d, const char *path,
 
 /* Whether the restore may use this backup. By default a host takes only backups of the histories in
  * its record, which are its cluster's and those that it was restored from. Any backup will do if
- * the operator has named a source or --history=latest, or if the host knows no history. */
+ * the operator has named a source or --history=latest, or if the host knows no history. An adopted
+ * cluster also has backups from before its history had a name. */
 static bool is_eligible(struct host *h, const struct catalog_entry *backup, const struct wish *wish)
 {
     const char *history = host_record_history(h->arena, backup->label.history);
@@ -178,7 +179,8 @@ static bool is_eligible(struct host *h, const struct catalog_entry *backup, cons
         return str_eq(wish->history, "latest") || str_eq(wish->history, history);
     }
     return h->flags.n_args > 0 || h->record.histories == NULL ||
-           str_in(history, h->record.histories);
+           str_in(history, h->record.histories) ||
+           (backup->label.history == 0 && host_has_operators_tls(h));
 }
 
 struct search {

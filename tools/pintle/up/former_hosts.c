@@ -21,6 +21,9 @@ void host_confirm_erased(struct host *h)
     if (!host_has_keys(h)) {
         host_fail(h, "this host is no member. Run this on one.");
     }
+    if (host_has_operators_tls(h)) {
+        host_fail(h, "no host has the keys of this cluster's CAs, so none needs --erased");
+    }
     host_choose_cas(h, NULL);
     const struct target cluster = ask_own_cluster(h);
     const char *const *ids = NULL;
@@ -48,6 +51,9 @@ void host_confirm_erased(struct host *h)
 void host_note_join(struct host *h, const struct target *cluster, const struct known_member *self,
                     bool keeps_data)
 {
+    if (keys_are_operators(&h->cas)) {
+        return;
+    }
     const char *old_id = str_printf(h->arena, "%" PRIx64, h->record.member_id);
     const struct known_member *old = host_record_find(h->record.members, h->record.member_id);
     LINKED_EACH (holder, holders_of(h->arena, cluster->roles)) {
@@ -64,7 +70,7 @@ void host_note_join(struct host *h, const struct target *cluster, const struct k
 const char *const *host_holder_notes(struct host *h, const struct old_member *old)
 {
     const char *const *notes = NULL;
-    LINKED_EACH (m, old) {
+    LINKED_EACH (m, keys_are_operators(&h->cas) ? NULL : old) {
         /* One without a name was left by an earlier restore, which has noted it. */
         if (m->name[0] != '\0' && !m->is_foreign) {
             notes = string_list_with(

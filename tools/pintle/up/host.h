@@ -342,6 +342,9 @@ void host_announce_address(struct host *h, const struct target *cluster, uint64_
 /* Delete the marker of an unfinished restore (restore.c). This is called once the member starts, so
  * that the same command then counts as a new restore. */
 void host_forget_restore(struct host *h);
+/* Whether the record shows that a member which was just restored serves, although it gives the
+ * operator's credentials no status. If so, it prints that. */
+bool host_restored_refuses_admin(struct host *h, const char *url);
 
 /* --- the commands --- */
 

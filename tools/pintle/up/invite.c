@@ -11,6 +11,7 @@
 #include "base/shell_word.h"
 #include "base/string_list.h"
 #include "base/timestamp.h"
+#include "tools/pintle/state/access_memory.h"
 #include "tools/pintle/state/issued.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
@@ -82,6 +83,18 @@ static struct target find_cluster(struct host *h)
     return cluster;
 }
 
+/* Only this host's member is asked, because etcd 3.5 answers with an entry that stops etcd 3.4. */
+static bool has_authentication(struct host *h)
+{
+    const Etcdserverpb__AuthStatusResponse *auth = NULL;
+    if (ask_call(h, host_url(h, OPT_ADVERTISE_CLIENT_URLS), "Auth/AuthStatus", NULL,
+                 &etcdserverpb__auth_status_response__descriptor, &auth) == OK) {
+        return auth->enabled;
+    }
+    const struct access memory = access_load(h->arena, h->state_dir, &h->cas);
+    return !access_has(&memory, FACT_OPEN);
+}
+
 static struct host_record describe_cluster(struct host *h)
 {
     const struct target cluster = find_cluster(h);
@@ -96,13 +109,16 @@ static struct host_record describe_cluster(struct host *h)
             settings = setting_with(a, settings, f->name, noted);
         }
     }
+    const char *authentication = NULL;
     if (host_has_operators_tls(h)) {
         settings = string_list_concat(a, settings, certificates_invite(h));
+        authentication = has_authentication(h) ? "on" : NULL;
     }
     return (struct host_record){.revision = h->record.revision,
                                 .members = cluster.members,
                                 .revoked = h->record.revoked,
                                 .settings = settings,
+                                .authentication = authentication,
                                 .shared = string_list_with(a, NULL, note),
                                 .cas = h->cas};
 }

@@ -21,7 +21,9 @@
 #include "recovery/migrate/own_member.h"
 #include "tools/cli/text.h"
 #include "tools/pintle/state/notes.h"
+#include "tools/pintle/state/statement.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/own_log.h"
 #include "tools/pintle/up/restore.h"
 
@@ -52,7 +54,15 @@ static void print_consequences(struct host *h, struct restore *r)
     if (r->data.kind == DATA_MEMBER) {
         printf("  This host's store, of history %s, is set aside.\n", r->data.history);
     }
-    if (r->is_copy) {
+    if (host_has_operators_tls(h)) {
+        printf("  Its client port has %s, and its peer port has %s.%s\n",
+               certificates_describe(h, false), certificates_describe(h, true),
+               r->is_copy
+                   ? " It is a copy, with a new name and no bucket, and does not affect its "
+                     "original. It has the backup's users, and trusts each certificate of your CA."
+               : r->has_new_cas ? " The cluster gets a new name, and no bucket."
+                                : "");
+    } else if (r->is_copy) {
         printf("  It is a copy, with new CAs and no bucket, and does not affect its original. It "
                "keeps the backup's users and passwords, but each client needs a new invitation.\n");
     } else if (r->has_new_cas) {
@@ -132,6 +142,22 @@ void host_forget_restore(struct host *h)
     }
 }
 
+bool host_restored_refuses_admin(struct host *h, const char *url)
+{
+    if (!host_has_operators_tls(h) || h->record.phase != PHASE_MEMBER ||
+        !files_exist(path_join(h->arena, h->state_dir, MARKER)) ||
+        verdict_against(h->arena, h->record.verdicts, h->record.cluster_id) != NULL ||
+        !*ask_who_listens(h, STRINGS(url))) {
+        return false;
+    }
+    const struct answer *own = ask_each(h, STRINGS(url));
+    if (own->status == NULL) {
+        printf("The member is up at %s, but this host's credentials get no status from it: %s\n",
+               url, own->error);
+    }
+    return own->status == NULL;
+}
+
 static bool finish_interrupted(struct host *h, const struct restore *r)
 {
     const char *path = path_join(h->arena, h->state_dir, MARKER);
@@ -190,6 +216,9 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
 {
     struct draft *d = &r->draft;
     draft_open(h, d);
+    if (host_has_operators_tls(h)) {
+        restore_place_source(h, r);
+    }
     r->taken = (struct given_up){.history = d->history, .revision = engine_revision(d->engine)};
     if (!r->may_lack_writes) {
         r->taken.term = engine_applied_term(d->engine);
@@ -209,8 +238,13 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
     }
     restore_choose_shared(h, r);
     refuse_unless_it_fits(h, r);
+    bool is_named = !str_eq(str_or(d->history, UNNAMED_HISTORY), UNNAMED_HISTORY);
     printf("Plan:\n  Restore revision %" PRId64 " of history %s, from %s.\n  %s\n",
-           engine_revision(d->engine), str_or(d->history, "unknown"), d->source, loss);
+           engine_revision(d->engine), is_named ? d->history : "unknown", d->source, loss);
+    if (r->is_stranger) {
+        printf("  The source names no cluster, and none of the present members. Make sure that it "
+               "is the right one.\n");
+    }
     print_consequences(h, r);
     restore_print_shared(h);
     restore_print_users(h, r);

@@ -75,10 +75,14 @@ void restore_keep_access(struct host *h, struct restore *r)
     const struct access memory = access_load(a, h->state_dir, &h->cas);
     const struct access newest = restore_find_newest(h, r, &backup, &memory);
     struct access_editor e = {a, &newest, apply, &(struct edited){h, &r->draft}, true};
-    bool is_foreign = r->is_foreign = noted[0] == NULL;
+    bool is_operators = keys_are_operators(&h->cas);
+    bool is_foreign = r->is_foreign = noted[0] == NULL && !is_operators;
     bool overrules = is_foreign || flag_yes(&h->flags, OPT_BACKUP_ACCESS);
     /* After the restore of a foreign snapshot, the newest users are those of another cluster. */
     bool goes_back = !overrules && access_has_further(a, &newest, &backup, NOTE_FOREIGN);
+    /* An invitation may be older than what the host has seen itself. */
+    bool is_on = !access_has(newest.order > 0 ? &newest : &backup, FACT_OPEN) ||
+                 (memory.order == 0 && r->invitation.authentication != NULL);
     draft_open_access(h, &r->draft, newest.revision + AUTH_REVISION_MARGIN);
     if (newest.order > 0) {
         become(h, r, &e, overrules || goes_back ? FACT_OF_NOTE : "");
@@ -87,6 +91,7 @@ void restore_keep_access(struct host *h, struct restore *r)
         access_grant(&e, str_printf(a, "role %s%" PRIx64, is_foreign ? NOTE_FOREIGN : NOTE_CHOSEN,
                                     survivor_random_id()));
         r->other_access = is_foreign ? backup : newest;
+        restore_keep_switch(h, r, is_operators && (is_on || !access_has(&backup, FACT_OPEN)));
         return;
     }
     if (goes_back) {
@@ -105,6 +110,7 @@ void restore_keep_access(struct host *h, struct restore *r)
         access_withdraw(&e, access_fact_in(*line));
     }
     revoke_invited(h, r, &e);
+    restore_keep_switch(h, r, is_operators && is_on);
     r->other_access = read_draft(h, r);
 }
 
@@ -130,11 +136,11 @@ static void print_beyond(struct host *h, const char *title, const struct access 
     }
 }
 
-void restore_print_users(struct host *h, const struct restore *r)
+static void print_names(struct host *h, struct auth *auth)
 {
     size_t n = 0;
     printf("  Authentication will be on. The users are: root");
-    STRINGS_EACH (user, auth_names(engine_auth(r->draft.engine), h->arena).users) {
+    STRINGS_EACH (user, auth_names(auth, h->arena).users) {
         if (!str_eq(*user, "root") && ++n <= USERS_SHOWN_MAX) {
             printf(", %s", host_record_member(h->arena, 0, *user, NULL, NULL)->name);
         }
@@ -143,6 +149,22 @@ void restore_print_users(struct host *h, const struct restore *r)
         printf(", and %zu more, which `pintlectl user list` will show", n - USERS_SHOWN_MAX);
     }
     printf(".\n");
+}
+
+void restore_print_users(struct host *h, const struct restore *r)
+{
+    struct auth *auth = engine_auth(r->draft.engine);
+    if (!keys_are_operators(&h->cas)) {
+        print_names(h, auth);
+    } else if (auth_enabled(auth)) {
+        print_names(h, auth);
+        restore_check_admin(h, r);
+    } else if (access_has(&r->backup_access, FACT_OPEN)) {
+        printf("  Authentication will be off, as in the backup, so each client has all rights.\n");
+    } else {
+        printf("  Authentication was turned off after the backup, and stays off. If an intruder "
+               "may have done that, use --backup-access.\n");
+    }
     bool goes_back = flag_yes(&h->flags, OPT_BACKUP_ACCESS);
     print_beyond(h,
                  goes_back ? "  Withdrawn since the backup, and given back by --backup-access:\n"
@@ -160,13 +182,23 @@ void restore_print_users(struct host *h, const struct restore *r)
  * back keys that were replaced.
  *
  * There are two exceptions. A blank host without an invitation creates new CAs. And a snapshot of a
- * cluster that `up` did not make names no CAs, so the host may keep its own. */
-void restore_check_cas(struct host *h, const struct restore *r, const char *const *noted)
+ * cluster that `up` did not make names no CAs, so the host may keep its own. With the operator's
+ * certificates that goes for an invitation too, because an adopted cluster begins without notes. */
+void restore_check_cas(struct host *h, struct restore *r, const char *const *noted)
 {
-    bool are_the_backups = r->has_new_cas || (noted[0] == NULL && !r->has_invitation);
+    restore_take_name(h, r, noted);
+    bool is_operators = keys_are_operators(&h->cas);
+    bool are_the_backups =
+        r->has_new_cas || (noted[0] == NULL && (is_operators || !r->has_invitation));
     STRINGS_EACH (print,
                   string_list_with(h->arena, h->cas.former, keys_fingerprint(h->arena, &h->cas))) {
         are_the_backups |= str_in(*print, noted);
+    }
+    if (!are_the_backups && is_operators) {
+        host_fail(h,
+                  "the backup is not of the cluster %s. Give --invitation one of the backup's "
+                  "cluster, or use a blank host.",
+                  h->cas.name);
     }
     if (!are_the_backups) {
         host_fail(h,
@@ -181,6 +213,9 @@ void restore_check_cas(struct host *h, const struct restore *r, const char *cons
  * since, and it can no longer be asked. */
 void restore_choose_cas(struct host *h, struct restore *r)
 {
+    if (restore_choose_name(h, r)) {
+        return;
+    }
     r->has_new_cas = (h->record.phase < PHASE_ADDED || !host_has_keys(h)) && !r->has_invitation;
     keys_drop_old(&r->invitation.cas);
     if (r->has_new_cas) {

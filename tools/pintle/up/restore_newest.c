@@ -23,17 +23,32 @@
 
 struct search {
     struct host *h;
-    const struct draft *draft;
+    const struct restore *r;
+    const struct access *memory;
+    /* With the operator's certificates, a store may lack the note of the cluster's name. This says
+     * that the place which is being read is the cluster's own, so that such a store counts. */
+    bool is_own_place;
     const char *const *cas; /* fingerprints that show a store to be of this cluster */
     const char *scratch;
     struct logger *log;
     struct access newest;
 };
 
+/* Whether a state has authentication off for another reason than that an administrator has turned it
+ * off since the host last saw it on. With Pintle's CAs, every restore turns it on. */
+static bool reopens(const struct search *s, const struct access *found)
+{
+    bool is_revived = false;
+    STRINGS_EACH (line, access_revived(s->h->arena, s->memory, found)) {
+        is_revived |= str_eq(access_fact_in(*line), FACT_OPEN);
+    }
+    return is_revived && keys_are_operators(&s->h->cas);
+}
+
 static void consider(struct search *s, struct access found)
 {
     uint64_t revision = MAX(s->newest.revision, found.revision);
-    if (found.order > s->newest.order) {
+    if (found.order > s->newest.order && !reopens(s, &found)) {
         s->newest = found;
     }
     s->newest.revision = revision;
@@ -55,10 +70,13 @@ static bool read_store(struct search *s, enum err opened, struct store_file *fil
     bool is_read =
         opened == OK && store_file_walk(file, BUCKETS_OF_AUTH, take_row, auth, &s->h->ec) == OK;
     const struct access found = access_of(a, auth, history, 0);
+    const char *source = str_or(s->r->draft.history, UNNAMED_HISTORY);
     bool is_related =
-        s->draft->history != NULL &&
-        str_in(s->draft->history, string_list_with(a, access_notes(a, &found, NOTE_RESTORED_FROM),
-                                                   host_record_history(a, history)));
+        !str_eq(source, UNNAMED_HISTORY) &&
+        str_in(source, string_list_with(a, access_notes(a, &found, NOTE_RESTORED_FROM),
+                                        host_record_history(a, history)));
+    is_related |=
+        s->is_own_place && (s->r->has_new_cas || access_notes(a, &found, NOTE_CA)[0] == NULL);
     STRINGS_EACH (ca, access_notes(a, &found, NOTE_CA)) {
         is_related |= str_in(*ca, s->cas);
     }
@@ -129,17 +147,19 @@ static void read_backups(struct search *s, const char *place)
 
 /* A host's own backups know no more than its memory. A source that was read to its end knows no
  * more than the draft. */
-static void read_later_backups(struct search *s, const char *source, bool has_memory)
+static void read_later_backups(struct search *s, const char *source, bool is_source_ours)
 {
     const struct flag_set *flags = &s->h->flags;
     const char *own = host_setting(s->h, OPT_SNAPSHOT_DIR);
     bool is_own = files_same(source, own);
     bool stops_early = flag(flags, OPT_TO_TIME)->changed || flag(flags, OPT_TO_REVISION)->changed ||
                        flag(flags, OPT_HISTORY)->changed;
-    if (!has_memory && (stops_early || !is_own)) {
+    if (s->memory->order == 0 && (stops_early || !is_own)) {
+        s->is_own_place |= is_own && is_source_ours;
         read_backups(s, own);
     }
     if (!is_own && stops_early) {
+        s->is_own_place = is_source_ours;
         read_backups(s, source);
     }
 }
@@ -149,9 +169,13 @@ struct access restore_find_newest(struct host *h, const struct restore *r,
 {
     struct arena *a = h->arena;
     const char *const *noted = access_notes(a, backup, NOTE_CA);
+    bool is_operators = keys_are_operators(&h->cas);
     struct search s = {
         .h = h,
-        .draft = &r->draft,
+        .r = r,
+        .memory = memory,
+        .is_own_place = is_operators && h->saved != NULL &&
+                        str_eq(str_or(h->record.cas.name, h->cas.name), h->cas.name),
         .cas = string_list_concat(a, noted,
                                   string_list_with(a, h->cas.former, keys_fingerprint(a, &h->cas))),
         .scratch = path_join(a, r->draft.scratch, "newest"),
@@ -167,8 +191,13 @@ struct access restore_find_newest(struct host *h, const struct restore *r,
         enum err e = store_file_open(files_join(dirs.snap.text, LAYOUT_STORE).text, &file, &h->ec);
         (void)read_store(&s, e, &file, strtoull(r->data.history, NULL, 16));
     }
+    /* The users of a source that may be another cluster's count only if the host knows none. */
+    bool is_source_ours = is_operators && (!r->is_stranger || s.newest.order == 0);
+    if (is_source_ours) {
+        consider(&s, *backup);
+    }
     if (r->backups != NULL) {
-        read_later_backups(&s, r->backups, memory->order > 0);
+        read_later_backups(&s, r->backups, is_source_ours);
     }
     log_destroy(&s.log);
     return s.newest;

@@ -212,6 +212,9 @@ static const Etcdserverpb__StatusResponse *await_service(struct host *h, const c
             host_fail(h, "%s", refusal);
         }
         check_process(h);
+        if (host_restored_refuses_admin(h, url)) {
+            return NULL;
+        }
         if (!host_follow_copy(h, &ask_at_ms, &end_ms)) {
             host_fail(h,
                       "the member is not ready yet. It may be fetching a large store, or waiting "
@@ -240,9 +243,13 @@ static void report_role(struct host *h, const char *url)
     /* n_needed stays 0 if the setting is absent. */
     (void)str_to_int(host_setting(h, OPT_PROMOTE_MIN_VOTERS), &n_needed);
     uint64_t end_ms = clock_now_ms(clock_real()) + PROMOTION_WAIT_MS;
-    while (status->islearner && n_members >= n_needed && clock_now_ms(clock_real()) < end_ms) {
+    while (status != NULL && status->islearner && n_members >= n_needed &&
+           clock_now_ms(clock_real()) < end_ms) {
         (void)poll(NULL, 0, ASK_PAUSE_MS);
         status = await_service(h, url);
+    }
+    if (status == NULL) { /* host_restored_refuses_admin has reported it */
+        return;
     }
     if (!status->islearner) {
         printf("The member %s is up at %s, and votes.\n", name, url);
