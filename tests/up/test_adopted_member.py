@@ -111,6 +111,10 @@ class Keeper(OperatorsCase):
         self.assertRegex(a.said(), f"{REFUSES}.*sudo pintle recover")
         run([f"{PINTLE}ctl", f"--endpoints={a.url}", "--command-timeout=300ms", "get", "open"], 1)
 
+        a.stop()
+        self.put(a.launch("recover", "--apply").wait_ready(), "closed")
+        self.assertIn("Authentication Status: true", a.ctl("auth", "status"))
+
     def test_an_administrator_may_turn_authentication_off(self):
         a, = self.adopted("a", PLAIN, PASSWORD)
         a.ctl("auth", "disable")
@@ -132,6 +136,17 @@ class Keeper(OperatorsCase):
         self.put(a, "served")
         self.assertIn("verdict", replace(f" {a.site.name}"))
         a.process.wait_said(REFUSES)
+
+    def test_an_unrelated_cluster_that_lists_a_sole_member_does_not_stop_it(self):
+        *_, gone = self.adopted("abc", PLAIN)
+        gone.stop()
+        sole = self.site(PLAIN).add("sole", ports=(gone.port, gone.peer_port))
+        sole.launch_by_hand().wait_serving().adopt()
+        wait_for(lambda: series(sole, "pintle_other_cluster"), "the calls of the other cluster")
+        sole.ctl("role", "add", "pintle/ca/0123")  # its removal shows that a round has followed
+        wait_for(lambda: "pintle/ca/0123" not in sole.notes(), "a round")
+        self.put(sole, "served")
+        self.assertNotIn(REFUSES, sole.said())
 
     def test_a_removed_host_erases_only_its_credentials(self):
         a, b = self.adopted("ab", ONE_CA, PASSWORD)
