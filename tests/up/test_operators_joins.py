@@ -4,8 +4,9 @@ import shutil
 import unittest
 
 from case import BRIEFLY, QUICK
-from fixtures import make_certificate, wait_for
+from fixtures import PATIENCE_S, make_certificate, wait_for
 from fixtures.up import run
+from install.systemd_host import ADDRESS, SystemdHost
 from operators import (CERTIFICATE, ONE_CA, OPEN, PASSWORD, PLAIN, SERVER_ONLY, TWO_CAS,
                        OperatorsCase)
 from ports import free_ports
@@ -122,6 +123,30 @@ class Founding(OperatorsCase):
         self.refuses(a, "has been a member", "up", *flags_of(a))
 
 
+class Service(OperatorsCase):
+    def test_the_services_user_must_be_able_to_read_the_files(self):
+        site = self.site(TWO_CAS)
+        a, b = (site.add(name, address=ADDRESS) for name in "ab")
+        host = self.enterContext(SystemdHost(["pintle", "pintlectl"])).boot()
+        shutil.copytree(site.pki, host.root / "etc/pki")
+        of_a, of_b = (" ".join(flags_of(each)).replace(str(site.pki), "/etc/pki")
+                      for each in (a, b))
+        host.sh("mkdir -p /var/backups; chmod 755 /etc/pki; chmod 644 /etc/pki/*.crt; "
+                "chmod 600 /etc/pki/*.key")
+        self.assertRegex(host.run(f"pintle up --name=a {of_a}").stderr,
+                         r"Error: .*sandbox of pintle.service: .*server\.key: permission denied")
+        host.sh("test ! -e /var/lib/pintle-state/cluster; chown pintle /etc/pki/a-*.key")
+        self.assertRegex(host.run(f"pintle up --name=a {of_a} --peer-cert-allowed-cn=b").stderr,
+                         "Error: .*refuse each other")
+        host.sh(f"pintle up --name=a {of_a}; pintle invite --out=/tmp/invitation")
+        self.assertIn("Nothing was changed", host.sh(f"pintle up {of_a}"))
+        host.sh(f"""pintle up --foreground --data-dir=/tmp/b --name=b --client-port=3379 \\
+            --peer-port=3380 --join=/tmp/invitation {of_b} </dev/null >/tmp/b.log 2>&1 &""")
+        host.wait("grep -x 'phase member' /tmp/b-state/cluster")
+        self.assertIn("true", host.sh(
+            f"pintlectl --dial-timeout={PATIENCE_S}s --command-timeout={PATIENCE_S}s auth status"))
+
+
 class Adopted(OperatorsCase):
     def sole(self, tls, auth, **further):
         (a,) = self.site(tls, auth).by_hand("a")
@@ -178,6 +203,21 @@ class Adopted(OperatorsCase):
         self.assertEqual(self.keys(new), ["kept"])
         self.assertEqual([note for note in a.notes() if re.match("pintle/(holder|erased)", note)],
                          [])
+
+    def test_hosts_follow_a_recovery_without_flags(self):
+        a, b, c = self.adopted("abc", TWO_CAS, PASSWORD)
+        self.wait_named(a)
+        self.put(a, "kept")
+        for host in c, b, a:
+            host.stop()
+        a.launch("recover", "--gone=b,c", "--apply").wait_ready()
+        invitation = a.invite()
+        for host in b, c:
+            host.launch("up", "--join", invitation)
+        for host in b, c:
+            host.wait_ready()
+        a.wait_voters("abc")
+        self.assertEqual(self.keys(c), ["kept"])
 
     def test_a_host_keeps_its_several_urls(self):
         site = self.site(PLAIN)

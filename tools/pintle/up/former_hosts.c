@@ -21,9 +21,6 @@ void host_confirm_erased(struct host *h)
     if (!host_has_keys(h)) {
         host_fail(h, "this host is no member. Run this on one.");
     }
-    if (host_has_operators_tls(h)) {
-        host_fail(h, "no host has the keys of this cluster's CAs, so none needs --erased");
-    }
     host_choose_cas(h, NULL);
     const struct target cluster = ask_own_cluster(h);
     const char *const *ids = NULL;
