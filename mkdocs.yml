@@ -21,7 +21,8 @@ nav:
           - Adopt a running etcd: adopt.md
           - Addresses, DNS names and NAT: addresses.md
           - Ansible, Terraform and cloud-init: automation.md
-          - Set up by hand: by-hand.md
+          - Your own certificates: own-certificates.md
+          - Run by hand: by-hand.md
           - Helm chart: chart.md
           - Migrate by hand: migrate.md
           - Security: security.md

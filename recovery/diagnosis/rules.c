@@ -351,7 +351,7 @@ static void check_certificates(struct judge *j, const struct member_view *m)
             TEXT("A certificate of %s %s", m->name, expiry_verdict(c->until_s, now_s)),
             TEXT("%s is valid until %s.", c->file[0] != '\0' ? ESCAPED(c->file) : "Its --cert-file",
                  time_text(j, c->until_s)),
-            "Replace the file on its host (\"Certificate rotation\" in docs/by-hand.md).");
+            "Replace the file on its host (\"Certificate rotation\" in docs/own-certificates.md).");
         if (judge_is_made_by_up(j) && !judge_is_adopted(j)) {
             f->fix = "The member should have renewed it. Correct its clock, or what the first "
                      "command shows on its host.";

@@ -40,10 +40,13 @@ sys.stderr.write(errors)
 sys.exit(status)
 """
 
-BY_HAND = "docs/by-hand.md"
-CAS, CERTIFICATES, INSTALL_CERTIFICATES = blocks(BY_HAND, "Make the certificates")
-(AUTHENTICATION,) = blocks(BY_HAND, "Enable authentication")
-(APPLICATION,) = blocks(BY_HAND, "Give an application a certificate")
+BY_HAND, OWN = "docs/by-hand.md", "docs/own-certificates.md"
+CAS, CERTIFICATES, INSTALL_CERTIFICATES = blocks(OWN, "Make the certificates")
+(AUTHENTICATION,) = blocks(OWN, "Enable authentication")
+(APPLICATION,) = blocks(OWN, "Give an application a certificate")
+FILES, FOUND_OWN = blocks(OWN, "Found a cluster")
+(JOIN_OWN,) = blocks(OWN, "Add or replace a host")
+(RESTORE_OWN,) = blocks(OWN, "Restore and recover")
 SETTINGS, START, CLIENT, EXISTING = blocks(BY_HAND, "Bootstrap three members")
 ANNOUNCE, JOIN = blocks(BY_HAND, "Add a member")
 (EMPTY,) = blocks(BY_HAND, "Replace a member")
@@ -102,27 +105,69 @@ class Guide(store_guide.Cases, Case):
         return self.installed(self.host(name, number))
 
 
-class ByHand(Case):
+class WithCas(Case):
 
     def setUp(self):
         super().setUp()
         self.desk = self.installed(self.host("desk", 100))
         run(self.desk, CAS)
 
+    def copy(self, name, host):
+        subprocess.run(["cp", "-r", f"{self.desk.home}/{name}", host.home], check=True)
+
+    def certify(self, name, host):
+        run(self.desk, fill(CERTIFICATES, {EXAMPLE: f"NAME={name} IP={host.address}"}))
+        self.copy(f"tls-{name}", host)
+        run(host, INSTALL_CERTIFICATES)
+        return host
+
+
+class OwnCertificates(WithCas, store_guide.Steps):
+
+    def bring_up(self, name, number, block, *files):
+        host = self.certify(name, self.installed(self.host(name, number)))
+        for each in "root.pem", "root.key", *files:
+            self.copy(each, host)
+        run(host, FILES + block)
+        return host
+
+    def test_a_cluster_is_founded_renewed_and_restored_on_blank_hosts(self):
+        a = self.bring_up("a", 1, FOUND_OWN)
+        b, c = self.bring_up("b", 2, JOIN_OWN), self.bring_up("c", 3, JOIN_OWN)
+        self.check(a, "abc")
+        for_app = "".join(re.findall(r"(?m)^.* app\b.*\n", AUTHENTICATION))
+        run(a, f"yes hunter2 | {{\n{for_app}}}")
+        self.assertEqual(run(self.desk, APPLICATION), "OK\n")
+
+        self.certify("b", b)
+        served = f"openssl s_client -connect {b.address}:2379 </dev/null | openssl x509"
+        wait_to_pass(lambda: self.assertEqual(run(self.desk, served),
+                                              run(self.desk, "cat tls-b/client.pem")), "a renewal")
+        c.power_off()
+        c = self.bring_up("c", 3, f"{JOIN_OWN.strip()} --replace")
+        self.check(a, "abc")
+
+        self.put(a, "saved")
+        self.assertIn("sound", run(a, store_guide.SAVE))
+        run(self.desk, f"{store_guide.SAVE_INVITATION}cp {a.home}/backup.db .")
+        lan.at_once(lan.Host.power_off, [a, b, c])
+        a = self.bring_up("a", 1, RESTORE_OWN, "backup.db", "cluster.invitation")
+        b, c = self.bring_up("b", 2, JOIN_OWN), self.bring_up("c", 3, JOIN_OWN)
+        self.check(a, "abc")
+        self.assert_greeting("saved", a, b, c)
+        self.assertEqual(run(self.desk, APPLICATION), "OK\n")
+
+
+class ByHand(WithCas):
+
     def ctl(self, block):
         return run(self.desk, CLIENT + block)
 
     def prepare(self, name, number):
         """Steps 1 to 3 of the bootstrap."""
-        host = self.installed(self.host(name, number))
-        own = {EXAMPLE: f"NAME={name} IP={host.address}"}
-        run(self.desk, fill(CERTIFICATES, own))
-        self.copy(f"tls-{name}", host)
-        run(host, INSTALL_CERTIFICATES + fill(SETTINGS, own))
+        host = self.certify(name, self.installed(self.host(name, number)))
+        run(host, fill(SETTINGS, {EXAMPLE: f"NAME={name} IP={host.address}"}))
         return host
-
-    def copy(self, name, host):
-        subprocess.run(["cp", "-r", f"{self.desk.home}/{name}", host.home], check=True)
 
     def bootstrap(self, program=None):
         members = [self.prepare(name, number) for number, name in enumerate("abc", 1)]
