@@ -4,8 +4,9 @@ import unittest
 
 from operators import (CERTIFICATE, ONE_CA, OPEN, PASSWORD, PLAIN, SERVER_ONLY, TWO_CAS,
                        OperatorsCase)
-from fixtures import PATIENCE_S, wait_for
+from fixtures import PATIENCE_S, PINTLE, Failure, wait_for
 from fixtures.bucket import KEY_ID, SECRET, S3Server, age_keygen
+from fixtures.up import run
 from install.systemd_host import SystemdHost
 from ports import free_ports
 from test_restore import APPLY, PLANNED, next_second
@@ -139,6 +140,34 @@ class Restores(OperatorsCase):
         a.stop()
         (a.state_dir / "member.env").unlink()
         self.refuses(a, "lost its settings", "recover", APPLY)
+
+    def test_a_recovery_closes_an_open_store_that_was_put_in_by_hand(self):
+        a, = self.adopted("a", PLAIN, PASSWORD)
+        other, = self.site(PLAIN).by_hand("o")
+        self.put(other, "other")
+        for i in range(40):  # its auth revision is the higher one
+            other.ctl("role", "add", f"role-{i}")
+        snapshot = self.snapshot(other)
+        a.stop()
+        shutil.rmtree(a.data_dir)
+        run([f"{PINTLE}utl", "snapshot", "restore", snapshot, "--data-dir", a.data_dir, "--name=a",
+             f"--initial-cluster=a={a.peer_url}", f"--initial-advertise-peer-urls={a.peer_url}"])
+        a.boot().process.wait_said("pintle recover")
+        a.stop()
+        self.restore(a, verb="recover")
+        self.assertEqual((self.keys(a), self.users(a)), (["other"], ["root"]))
+
+    def test_a_removed_host_keeps_the_name_and_the_certificates(self):
+        a, b = self.adopted("ab", ONE_CA, PASSWORD)
+        self.put(b, "key")
+        wait_for(lambda: a.ctl("member", "remove", b.record()["self"][0]), "the removal",
+                 despite=Failure)
+        b.process.wait_exit()
+        a.stop()
+        self.assertIn(LOCKED_OUT, self.plan(b, "--gone=a", verb="recover"))
+        self.restore(b, "--gone=a", *b.site.admin_flags(), verb="recover")
+        self.assertEqual(self.keys(b), ["key"])
+        b.invite()
 
     def test_backups_and_snapshots_from_before_the_last_etcd_member_was_adopted(self):
         a, b, c = self.site(ONE_CA, PASSWORD).by_hand("abc", self.etcd())
