@@ -36,7 +36,8 @@ static void export_for(struct host *h, struct old_unit unit)
     struct logger *log = log_create(STDERR_FILENO, LOG_ERROR, LOG_JSON, clock_real());
     const struct migration export = {
         .data_dir = h->data_dir, .wal_dir = host_setting(h, OPT_WAL_DIR), .log = log};
-    bool was_converted = !host_has_etcds_data(h);
+    /* An interrupted command may have exported the data, and not yet checked its size. */
+    bool was_converted = !host_has_etcds_data(h) || h->record.phase == PHASE_MEMBER;
     enum err e = migrate_export(&export, &h->ec);
     log_destroy(&log);
     host_check(h, err_wrap(&h->ec, e, "cannot export the data, so the host stays with Pintle"));
