@@ -22,6 +22,9 @@ static void finish(struct host *h)
 {
     const struct adopt_cluster *s = NULL;
     bool is_held = migrate_keeps_original(h->data_dir);
+    if (is_held && !flag_yes(&h->flags, OPT_FORCE) && !host_service_has_process(h)) {
+        host_start(h, ""); /* an interrupted command may have stopped it */
+    }
     if (is_held) {
         s = adopt_survey_if_up(h);
         if ((s == NULL && !flag_yes(&h->flags, OPT_FORCE)) || (s != NULL && s->etcds != NULL)) {
@@ -301,8 +304,8 @@ void up_adopt_run(struct host *h)
         adopt_undo(h, unit, is_switched);
     } else if (is_switched && h->record.phase != PHASE_ADDED && h->record.phase != PHASE_MEMBER) {
         host_fail(h, "this host was adopted, but is no member now. `pintle up` says what to do.");
-    } else if (finishes && !is_switched) {
-        host_fail(h, "this host is not adopted, so there is no migration to finish");
+    } else if (finishes && (!is_switched || h->record.phase != PHASE_MEMBER)) {
+        host_fail(h, "this host is not fully adopted, so there is no migration to finish");
     } else if (finishes) {
         finish(h);
     } else if (is_switched) {
