@@ -57,6 +57,11 @@ static void finish(struct host *h)
 
 /* --- adopting --- */
 
+static bool is_active(struct host *h, const char *unit)
+{
+    return systemctl_run(h->arena, NULL, STRINGS("systemctl", "is-active", unit)) == NULL;
+}
+
 /* All steps behind the switch. Each may have been done before. */
 static void complete(struct host *h, struct old_unit unit)
 {
@@ -67,8 +72,7 @@ static void complete(struct host *h, struct old_unit unit)
     if (h->record.phase != PHASE_MEMBER) {
         bool is_repeated = h->change == NULL;
         host_change(h, "finish the interrupted adoption");
-        if (is_repeated &&
-            systemctl_run(h->arena, NULL, STRINGS("systemctl", "is-active", unit.name)) == NULL) {
+        if (is_repeated && is_active(h, unit.name)) {
             adopt_prepare_stop(h);
         }
         h->on_failure = adopt_undo_after_failure;
@@ -209,6 +213,18 @@ static void print_plan(struct host *h, const struct adopt_cluster *s, struct old
            h->admin.password != NULL ? ", with the password," : "", h->state_dir);
 }
 
+/* An interrupted command may have left the old member stopped, and the settings come from its
+ * process. */
+static void revive_old_member(struct host *h, struct old_unit unit)
+{
+    if (unit.name != NULL && !is_active(h, unit.name)) {
+        host_change(h, "start the old unit, and adopt its member");
+        host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
+        systemctl_forget_failures(h->arena, NULL, unit.name);
+        host_systemctl(h, STRINGS("systemctl", "start", unit.name));
+    }
+}
+
 static void adopt(struct host *h)
 {
     host_write_as_root(h);
@@ -315,6 +331,7 @@ void up_adopt_run(struct host *h)
     } else if (unit.name == NULL && (h->saved != NULL || h->record.phase != PHASE_NONE)) {
         host_fail(h, "this host is set up by `pintle up` already");
     } else {
+        revive_old_member(h, unit);
         adopt(h);
     }
 }

@@ -97,7 +97,8 @@ void adopt_switch(struct host *h, struct old_unit unit, bool to_service);
 void adopt_take_over_unit(struct host *h);
 /* `verb` is "enable" or "disable". The change is durable. */
 void adopt_set_enabled(struct host *h, const char *verb, const char *unit);
-/* After adopt_switch back to the old unit: remove all that the adoption has written. */
+/* After adopt_switch back to the old unit: remove all that the adoption has written, and start that
+ * unit. HOST_ADOPTING goes last, so that an interrupted command is recognized. */
 void adopt_remove_files(struct host *h, struct old_unit unit);
 
 #endif

@@ -68,14 +68,12 @@ static void give_back(struct host *h)
         h->has_stopped_service = false;
     }
     unit = adopt_read_unit(h, HOST_ADOPTING);
-    const char *const *start = STRINGS("systemctl", "start", "--no-block", unit.name);
     systemctl_forget_failures(h->arena, NULL, HOST_UNIT);
     systemctl_forget_failures(h->arena, NULL, unit.name);
     if (!str_eq(unit.name, HOST_UNIT)) { /* that one must first get its former settings back */
-        host_systemctl(h, start);
+        host_systemctl(h, STRINGS("systemctl", "start", "--no-block", unit.name));
     }
     adopt_remove_files(h, unit);
-    host_systemctl(h, start);
     if (h->saved != NULL) {
         await_old_member(h, unit.name);
     }

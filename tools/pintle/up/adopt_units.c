@@ -288,6 +288,7 @@ void adopt_remove_files(struct host *h, struct old_unit unit)
         erase(h, path_join(a, h->state_dir, *name));
     }
     host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
+    host_systemctl(h, STRINGS("systemctl", "start", "--no-block", unit.name));
     mark_package(h, unit, "unhold");
     erase(h, HOST_ADOPTING);
 }
