@@ -62,28 +62,27 @@ static bool is_active(struct host *h, const char *unit)
     return systemctl_run(h->arena, NULL, STRINGS("systemctl", "is-active", unit)) == NULL;
 }
 
-/* All steps behind the switch. Each may have been done before. */
+/* All steps behind the writing of the settings. Each may have been done before. */
 static void complete(struct host *h, struct old_unit unit)
 {
     bool is_own_unit = str_eq(unit.name, HOST_UNIT);
     bool is_enabled =
         !is_own_unit &&
         systemctl_run(h->arena, NULL, STRINGS("systemctl", "is-enabled", unit.name)) == NULL;
-    if (h->record.phase != PHASE_MEMBER) {
+    bool switches = !files_exist(HOST_ADOPTED);
+    if (switches || h->record.phase != PHASE_MEMBER) {
         bool is_repeated = h->change == NULL;
         host_change(h, "finish the interrupted adoption");
-        if (is_repeated && is_active(h, unit.name)) {
+        if (is_repeated && switches && is_active(h, unit.name)) {
             adopt_prepare_stop(h);
         }
         h->on_failure = adopt_undo_after_failure;
     }
-    if (is_own_unit) {
-        adopt_take_over_unit(h);
+    if (switches) {
+        adopt_switch(h, unit, true);
     }
-    if (h->on_failure != NULL) {
-        /* Units that require the old one are the store's clients, and must go on running. */
-        host_systemctl(h,
-                       STRINGS("systemctl", "stop", "--job-mode=ignore-dependencies", unit.name));
+    if (h->on_failure != NULL && !is_own_unit) { /* it could be started up to the switch */
+        adopt_stop_old_unit(h, unit);
     }
     host_start(h, "");
     h->on_failure = NULL;
@@ -264,11 +263,6 @@ static void adopt(struct host *h)
     host_write_admin(h);
     host_check(h, host_record_save(h->arena, h->state_dir, &h->record, &h->ec));
     host_provide_backups(h);
-    /* A member of HOST_UNIT itself reads the settings at its next start, so they are its switch. */
-    if (!str_eq(old.unit, HOST_UNIT)) {
-        host_write_settings(h);
-    }
-    adopt_switch(h, unit, true);
     host_write_settings(h);
     complete(h, unit);
 }
@@ -302,9 +296,15 @@ void up_adopt_run(struct host *h)
     if (!h->is_service) {
         host_fail(h, "an adoption needs root, systemd and the package's " HOST_UNIT);
     }
-    bool is_switched = files_exist(HOST_ADOPTED) && h->saved != NULL;
     const struct old_unit unit =
         adopt_read_unit(h, files_exist(HOST_ADOPTED) ? HOST_ADOPTED : HOST_ADOPTING);
+    /* A member of HOST_UNIT itself reads the settings at its next start, so they are its switch. */
+    bool is_midway = !files_exist(HOST_ADOPTED) && str_eq(str_or(unit.name, ""), HOST_UNIT);
+    bool is_switched = (files_exist(HOST_ADOPTED) || is_midway) && h->saved != NULL;
+    if (is_switched && is_midway) {
+        h->overrides = NULL; /* they have moved into the settings, unless they had no effect */
+        host_aim_at_member(h);
+    }
     bool undoes = flag_yes(&h->flags, OPT_UNDO), finishes = flag_yes(&h->flags, OPT_FINISH);
     if (keys_are_operators(&h->record.cas) && (is_switched || undoes)) {
         host_use_cas(h, h->record.cas);
@@ -320,7 +320,7 @@ void up_adopt_run(struct host *h)
         adopt_undo(h, unit, is_switched);
     } else if (is_switched && h->record.phase != PHASE_ADDED && h->record.phase != PHASE_MEMBER) {
         host_fail(h, "this host was adopted, but is no member now. `pintle up` says what to do.");
-    } else if (finishes && (!is_switched || h->record.phase != PHASE_MEMBER)) {
+    } else if (finishes && (!is_switched || is_midway || h->record.phase != PHASE_MEMBER)) {
         host_fail(h, "this host is not fully adopted, so there is no migration to finish");
     } else if (finishes) {
         finish(h);

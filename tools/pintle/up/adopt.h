@@ -90,11 +90,11 @@ bool adopt_is_in_package(const struct host *h);
 struct old_unit adopt_read_unit(struct host *h, const char *path);
 /* Write the drop-ins and HOST_ADOPTING. The old member stays the one that a boot would start. */
 void adopt_prepare_units(struct host *h, const struct old_process *old, struct old_unit unit);
-/* Make the service the one that may start, or else the old unit. Nothing is started or stopped. */
+/* Make the service the one that may start, or else the old unit. In the first case it stops the old
+ * member beforehand, so that nothing can start the service beside it. */
 void adopt_switch(struct host *h, struct old_unit unit, bool to_service);
-/* For a member that was set up by hand in HOST_UNIT itself: take its settings out of the unit and
- * of the overrides file. It does nothing if that is done. */
-void adopt_take_over_unit(struct host *h);
+/* Units that require the old one are the store's clients, and go on running. */
+void adopt_stop_old_unit(struct host *h, struct old_unit unit);
 /* `verb` is "enable" or "disable". The change is durable. */
 void adopt_set_enabled(struct host *h, const char *verb, const char *unit);
 /* After adopt_switch back to the old unit: remove all that the adoption has written, and start that

@@ -56,9 +56,13 @@ static void export_for(struct host *h, struct old_unit unit)
 
 static void give_back(struct host *h)
 {
-    struct old_unit unit = adopt_read_unit(h, HOST_ADOPTED);
-    if (unit.name != NULL) {
+    bool is_renamed = files_exist(HOST_ADOPTED);
+    const struct old_unit unit = adopt_read_unit(h, is_renamed ? HOST_ADOPTED : HOST_ADOPTING);
+    /* Until the settings are written, a member of HOST_UNIT itself runs as it always has. */
+    if (!str_eq(unit.name, HOST_UNIT) || files_exist(SYSTEM_SETTINGS)) {
         host_systemctl(h, STRINGS("systemctl", "stop", HOST_UNIT));
+    }
+    if (is_renamed) {
         swap_close(&h->swap);
         h->has_stopped_service = true;
         if (unit.is_etcd) {
@@ -67,7 +71,6 @@ static void give_back(struct host *h)
         adopt_switch(h, unit, false);
         h->has_stopped_service = false;
     }
-    unit = adopt_read_unit(h, HOST_ADOPTING);
     systemctl_forget_failures(h->arena, NULL, HOST_UNIT);
     systemctl_forget_failures(h->arena, NULL, unit.name);
     if (!str_eq(unit.name, HOST_UNIT)) { /* that one must first get its former settings back */
@@ -89,11 +92,12 @@ void adopt_undo_after_failure(struct host *h)
 
 void adopt_undo(struct host *h, struct old_unit unit, bool is_switched)
 {
-    if (is_switched && !unit.is_etcd) {
+    if (files_exist(HOST_ADOPTED) && !unit.is_etcd) {
         host_fail(h, "this member was Pintle before its adoption. To go to etcd, export it as "
                      "docs/migrate.md says.");
     }
-    if (is_switched && !host_has_etcds_data(h) && !migrate_keeps_original(h->data_dir)) {
+    if (is_switched && unit.is_etcd && !host_has_etcds_data(h) &&
+        !migrate_keeps_original(h->data_dir)) {
         host_fail(h, "the migration is finished, so the cluster's version may be above etcd's. "
                      "docs/migrate.md says how to export all members for an older one.");
     }

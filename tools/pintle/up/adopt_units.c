@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "api/task/child.h"
@@ -148,21 +149,31 @@ static void carry_variables(struct host *h, const struct old_process *old)
     }
 }
 
-void adopt_take_over_unit(struct host *h)
+/* Returns the content of `from`, which is empty if there is no such file. Unless `to` is NULL, it
+ * copies the content and the mode there. */
+static struct slice copy(struct host *h, const char *from, const char *to)
 {
-    struct arena *a = h->arena;
     const char *error = NULL;
-    const struct slice former = file_read(a, h->overrides_file, &error);
+    const struct slice text = file_read(h->arena, from, &error);
     if (error != NULL) {
         host_fail(h, "%s", error);
     }
-    if (files_exist(FORMER_OVERRIDES) && !file_holds(FORMER_OVERRIDES, former)) {
-        return;
+    struct stat found;
+    if (to != NULL) {
+        put(h, to, str_of_slice(h->arena, text),
+            stat(from, &found) == 0 ? found.st_mode & 0777 : 0600);
     }
-    host_change(h, "finish the interrupted adoption");
-    put(h, drop_in_of(h, HOST_UNIT), own_unit_drop_in(h), 0644);
-    host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
-    put(h, FORMER_OVERRIDES, str_of_slice(a, former), 0600);
+    return text;
+}
+
+/* Takes the settings of a member that was set up by hand in HOST_UNIT out of the overrides file, and
+ * then out of the unit. In the other order, a start in between would get the variables that a
+ * configuration file had made it ignore. */
+static void take_over_unit(struct host *h)
+{
+    struct arena *a = h->arena;
+    const struct slice former =
+        copy(h, h->overrides_file, files_exist(FORMER_OVERRIDES) ? NULL : FORMER_OVERRIDES);
     struct bytes text = {0};
     bytes_add_str(&text, "# These variables override " SYSTEM_SETTINGS
                          ". The former ones are in " FORMER_OVERRIDES ".\n");
@@ -173,7 +184,8 @@ void adopt_take_over_unit(struct host *h)
         }
     }
     put(h, h->overrides_file, str_take_bytes(a, &text), 0600);
-    h->overrides = NULL;
+    put(h, drop_in_of(h, HOST_UNIT), own_unit_drop_in(h), 0644);
+    host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
 }
 
 /* --- Debian's package --- */
@@ -257,9 +269,20 @@ void adopt_set_enabled(struct host *h, const char *verb, const char *unit)
     file_close(fd);
 }
 
+void adopt_stop_old_unit(struct host *h, struct old_unit unit)
+{
+    host_systemctl(h, STRINGS("systemctl", "stop", "--job-mode=ignore-dependencies", unit.name));
+}
+
 void adopt_switch(struct host *h, struct old_unit unit, bool to_service)
 {
     adopt_set_enabled(h, "enable", to_service ? HOST_UNIT : unit.name);
+    if (to_service && str_eq(unit.name, HOST_UNIT)) {
+        take_over_unit(h);
+    }
+    if (to_service) {
+        adopt_stop_old_unit(h, unit);
+    }
     host_write_as_root(h);
     host_check(h, to_service ? files_move(HOST_ADOPTING, HOST_ADOPTED, &h->ec)
                              : files_move(HOST_ADOPTED, HOST_ADOPTING, &h->ec));
@@ -269,19 +292,17 @@ void adopt_switch(struct host *h, struct old_unit unit, bool to_service)
 void adopt_remove_files(struct host *h, struct old_unit unit)
 {
     struct arena *a = h->arena;
-    const char *error = NULL;
     if (!str_eq(unit.name, HOST_UNIT)) {
         /* This comes before the drop-in goes, or a boot would start an empty member. */
         adopt_set_enabled(h, "disable", HOST_UNIT);
-    } else if (files_exist(FORMER_OVERRIDES)) {
-        const char *former = file_read_text(a, FORMER_OVERRIDES, &error);
-        if (error != NULL) {
-            host_fail(h, "%s", error);
-        }
-        put(h, h->overrides_file, former, 0600);
     }
-    STRINGS_EACH (path, STRINGS(drop_in_of(h, HOST_UNIT), drop_in_of(h, unit.name), SYSTEM_SETTINGS,
-                                FORMER_OVERRIDES)) {
+    erase(h, drop_in_of(h, HOST_UNIT));
+    if (files_exist(FORMER_OVERRIDES)) {
+        /* Without this, a start would combine the former variables with the erased drop-in. */
+        host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
+        (void)copy(h, FORMER_OVERRIDES, h->overrides_file);
+    }
+    STRINGS_EACH (path, STRINGS(FORMER_OVERRIDES, drop_in_of(h, unit.name), SYSTEM_SETTINGS)) {
         erase(h, *path);
     }
     STRINGS_EACH (name, file_list(a, h->state_dir, NULL)) {
