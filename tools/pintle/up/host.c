@@ -71,8 +71,9 @@ static bool has_service(struct host *h)
 {
     size_t i = 0;
     bool is_foreground = flags_find(&h->flags, OPT_FOREGROUND->name, &i) && h->flags.values[i].yes;
+    /* systemd cannot print the unit between the removal of a drop-in and the next reload. */
     return geteuid() == 0 && !is_foreground && systemctl_is_usable() &&
-           systemctl_knows(h->arena, NULL, HOST_UNIT);
+           (files_exist(HOST_ADOPTING) || systemctl_knows(h->arena, NULL, HOST_UNIT));
 }
 
 /* Whether a given --data-dir is meant for the systemd service, and not for a member in the
