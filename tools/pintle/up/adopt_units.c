@@ -69,8 +69,9 @@ static const char *own_unit_drop_in(struct host *h)
     char room[PATH_MAX];
     return str_printf(h->arena,
                       HEADING "[Service]\nEnvironmentFile=\nEnvironmentFile=" SYSTEM_SETTINGS
-                              "\nEnvironmentFile=-%s\nUnsetEnvironment=ETCD_CONFIG_FILE "
-                              "ETCD_FORCE_NEW_CLUSTER\nExecStart=\nExecStart=%s\n"
+                              "\nEnvironmentFile=-%s\nUnsetEnvironment=\n"
+                              "UnsetEnvironment=ETCD_CONFIG_FILE ETCD_FORCE_NEW_CLUSTER\n"
+                              "ExecStart=\nExecStart=%s\n"
                               "ReadWritePaths=-" SYSTEM_STATE_DIR " -" SYSTEM_BACKUPS "\n",
                       h->overrides_file, unit_path(h, task_own_program(room)));
 }
