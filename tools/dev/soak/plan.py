@@ -74,7 +74,7 @@ EXTENDED: Stages = [[part] for part in [
     Part("etcd", 20, compresses=True), Part("upgrades", 20, compresses=True),
     Part("robustness", 30), Part("damage", 29, compresses=True),
     Part("disks", 20), Part("store-faults", 40), Part("gray-failures", 30), Part("undo", 12),
-    Part("installed", 25), Part("chart", 20),
+    Part("installed", 40), Part("chart", 20),
 
     Part("cluster-life", 70), Part("kube-faults", 10), Part("lost-writes", 20),
     Part("endurance", 93), Part("recordings", 20), Part("clients", 15), Part("add-ons", 15),
