@@ -610,6 +610,12 @@ class RollForward(Case):
             self.assertIn(complaint, self.restore(backup, "--to-revision=latest", code=1))
             self.assertIn(complaint, self.tool("check", log, code=1))
 
+    def test_check_takes_the_directory_of_backups(self):
+        backup = self.session(puts=3)
+        self.assertIn(backup.name, self.tool("check", backup.parent))
+        backup.write_bytes(backup.read_bytes()[:-20])
+        self.assertIn("FAILED", self.tool("check", backup.parent, code=1))
+
     def test_another_history_is_left_out(self):
         first = self.session(puts=3)
         shutil.rmtree(self.member.data_dir)

@@ -206,6 +206,22 @@ static bool check_member(const struct member_dirs *dirs)
     return false;
 }
 
+/* A directory holds scheduled backups, or else a log. */
+static bool check_folder(const char *path)
+{
+    struct file_names all = {0};
+    bool has_backups = false, is_sound = true;
+    (void)!files_list(path, &all, NULL); /* check_log then names the failure */
+    for (size_t i = 0; i < all.n; i++) {
+        if (str_ends(all.names[i], ARCHIVE_SNAPSHOT)) {
+            has_backups = true;
+            is_sound &= check_store(files_join(path, all.names[i]).text);
+        }
+    }
+    files_names_deinit(&all);
+    return has_backups ? is_sound : check_log(path, &(struct log_span){0});
+}
+
 static int check_directory(const char *path, const char *wal_dir)
 {
     struct vfs *vfs = vfs_real();
@@ -219,7 +235,7 @@ static int check_directory(const char *path, const char *wal_dir)
         member_dirs_init(&dirs, path, wal_dir);
         status = check_member(&dirs) ? 0 : EXIT_ERROR;
     } else {
-        status = check_log(path, &(struct log_span){0}) ? 0 : EXIT_ERROR;
+        status = check_folder(path) ? 0 : EXIT_ERROR;
     }
     if (has_lock) {
         lock->ops->close(lock);

@@ -16,6 +16,8 @@
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/certificates.h"
 
+#define RELEASED LAYOUT_MEMBER ".before-pintle"
+
 /* --- finishing --- */
 
 static void finish(struct host *h)
@@ -31,8 +33,9 @@ static void finish(struct host *h)
             host_fail(h, "all members must be up and adopted first, also %s",
                       s != NULL ? str_join(h->arena, s->etcds, ", ") : "this one");
         }
-        printf("The plan is to end the migration on this host, after which --undo is refused.\n"
-               "  Once all hosts have done so, the cluster's version rises to 3.7.\n");
+        printf(
+            "The plan is to end the migration on this host, after which --undo is refused.\n"
+            "  Once all hosts have done so, the cluster's version is 3.7, whatever etcd's was.\n");
     }
     if (is_held && !adopt_confirm(h, s, "for one restart")) {
         return;
@@ -42,17 +45,20 @@ static void finish(struct host *h)
     }
     STRINGS_EACH (place, is_held ? STRINGS(".", LAYOUT_SNAP) : NULL) {
         const char *kept = str_printf(h->arena, "%s/%s/" LAYOUT_KEPT_ETCD, h->data_dir, *place);
-        const char *to =
-            str_printf(h->arena, "%s/%s/" LAYOUT_MEMBER ".before-pintle", h->data_dir, *place);
+        const char *to = str_printf(h->arena, "%s/%s/" RELEASED, h->data_dir, *place);
         if (files_exist(kept)) {
             host_stop(h);
             host_check(h, files_move(kept, to, &h->ec));
         }
     }
-    host_start(h, str_printf(h->arena,
-                             "The migration has ended on this host. You can delete the folders "
-                             "in %s whose names begin with \"" LAYOUT_MEMBER ".\".\n",
-                             h->data_dir));
+    host_start(h, "The migration has ended on this host.\n");
+    STRINGS_EACH (name, file_list(h->arena, h->data_dir, NULL)) {
+        if (str_starts(*name, LAYOUT_KEPT_ETCD) || str_starts(*name, LAYOUT_KEPT_PINTLE) ||
+            str_eq(*name, RELEASED)) {
+            printf("You can delete the outdated copy %s.\n",
+                   path_join(h->arena, h->data_dir, *name));
+        }
+    }
 }
 
 /* --- adopting --- */
@@ -91,10 +97,9 @@ static void complete(struct host *h, struct old_unit unit)
         adopt_set_enabled(h, "disable", unit.name);
     }
     if (migrate_keeps_original(h->data_dir)) {
-        printf("Adopt the other hosts in turn. To give this one back, run: " ADOPT_COMMAND
-               " --undo\n"
-               "Once all are adopted, and you will not go back, run on each: " ADOPT_COMMAND
-               " --finish\n");
+        printf("To give this host back to etcd, run: " ADOPT_COMMAND " --undo --apply\n"
+               "Once all hosts are adopted, and you will not go back, run on each: " ADOPT_COMMAND
+               " --finish --apply\n");
     }
 }
 
@@ -193,8 +198,8 @@ static void print_plan(struct host *h, const struct adopt_cluster *s, struct old
     }
     if (unit.is_etcd) {
         printf("  The preflight has passed. The data is converted, and etcd's files move to "
-               "%s/" LAYOUT_KEPT_ETCD ".\n",
-               h->data_dir);
+               "%s/" LAYOUT_KEPT_ETCD "%s.\n",
+               h->data_dir, migrate_keeps_original(h->data_dir) ? ", with a number added" : "");
     }
     if (adopt_is_in_package(h)) {
         printf("  The package " ADOPT_PACKAGE

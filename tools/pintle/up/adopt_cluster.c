@@ -19,9 +19,10 @@ struct adopt_cluster adopt_survey(struct host *h)
                             : NULL;
     if (cluster == NULL) {
         host_fail(h,
-                  "the member at %s does not answer an administrator's calls: %s. Give an "
+                  "the member at %s does not answer an administrator's calls%s%s: %s. Give an "
                   "administrator's --user, or --cacert, --cert and --key, as for etcdctl.",
-                  url, own->status == NULL ? own->error : h->ec.text);
+                  url, h->tls.cert_file != NULL ? " with the certificate " : "",
+                  str_or(h->tls.cert_file, ""), own->status == NULL ? own->error : h->ec.text);
     }
     struct adopt_cluster s = {*cluster,
                               host_record_find(cluster->members, own->status->header->member_id),

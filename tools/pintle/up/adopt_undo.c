@@ -5,6 +5,7 @@
 
 #include "api/task/systemctl.h"
 #include "base/clock.h"
+#include "base/shell_word.h"
 #include "base/size.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/contents.h"
@@ -54,6 +55,23 @@ static void export_for(struct host *h, struct old_unit unit)
     }
 }
 
+static void print_check(struct host *h)
+{
+    printf("pintlectl needs its flags again. To check the cluster, run:\n  sudo pintlectl endpoint "
+           "health --cluster");
+    const char *const flags[][2] = {{"endpoints", host_url(h, OPT_ADVERTISE_CLIENT_URLS)},
+                                    {"cacert", h->tls.ca_file},
+                                    {"cert", h->tls.cert_file},
+                                    {"key", h->tls.key_file},
+                                    {"user", h->admin.user}};
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (flags[i][1] != NULL) {
+            printf(" --%s %s", flags[i][0], shell_word(h->arena, flags[i][1]));
+        }
+    }
+    printf("\n");
+}
+
 static void give_back(struct host *h)
 {
     bool is_renamed = files_exist(HOST_ADOPTED);
@@ -81,6 +99,9 @@ static void give_back(struct host *h)
         await_old_member(h, unit.name);
     }
     printf("%s runs the member again, with every write.\n", unit.name);
+    if (h->saved != NULL) {
+        print_check(h);
+    }
 }
 
 void adopt_undo_after_failure(struct host *h)
