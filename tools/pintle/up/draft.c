@@ -75,8 +75,7 @@ static void add_role(struct host *h, struct draft *d, const char *kind, const ch
     APPLY(auth_role_add, add);
 }
 
-/* The user root gets no password, so it can log in only with a certificate. */
-static void enable_auth(struct host *h, struct draft *d)
+void draft_enable_auth(struct host *h, struct draft *d, const char *administrator)
 {
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Etcdserverpb__AuthUserAddRequest user = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
@@ -84,10 +83,13 @@ static void enable_auth(struct host *h, struct draft *d)
     Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
     options.no_password = true;
     user.options = &options;
-    user.name = grant.user = grant.role = ASK_TEXT(ROOT);
-    APPLY(auth_user_add, user);
+    grant.role = ASK_TEXT(ROOT);
     add_role(h, d, "", ROOT);
-    APPLY(auth_user_grant_role, grant);
+    STRINGS_EACH (name, STRINGS(ROOT, administrator)) {
+        user.name = grant.user = ASK_TEXT(*name);
+        APPLY(auth_user_add, user);
+        APPLY(auth_user_grant_role, grant);
+    }
     APPLY(auth_enable, enable);
     if (!auth_enabled(engine_auth(d->engine))) {
         host_fail(h, "cannot turn authentication on in the new store");
@@ -111,7 +113,7 @@ static void replace_notes(struct host *h, struct draft *d, const char *kind,
 static void edit(struct host *h, struct draft *d, const struct draft_edits *edits)
 {
     if (!keys_are_operators(&h->cas)) {
-        enable_auth(h, d);
+        draft_enable_auth(h, d, NULL);
     }
     if (edits->is_copy) {
         replace_notes(h, d, NOTE_ANY, NULL);

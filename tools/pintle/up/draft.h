@@ -39,9 +39,12 @@ void draft_open(struct host *h, struct draft *d);
  * ignored. A refusal, such as for adding a user that exists already, means that the store is in the
  * wanted state. */
 void draft_apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request);
-/* Raise the auth revision, and turn authentication off until draft_finish, so that even the user
+/* Raise the auth revision, and turn authentication off for the time being, so that even the user
  * root can be replaced. */
 void draft_open_access(struct host *h, struct draft *d, uint64_t auth_revision);
+/* Give the role root to the user root, and to `administrator` unless that is NULL, and turn
+ * authentication on. A new user gets no password, so it can log in only with a certificate. */
+void draft_enable_auth(struct host *h, struct draft *d, const char *administrator);
 
 struct draft_edits {
     /* Client URLs of the old members. They replace the notes of the kind NOTE_GONE that the source

@@ -67,27 +67,6 @@ static _Noreturn void refuse(struct host *h, enum up_verdict verdict)
     UNREACHABLE();
 }
 
-/* Gives the role root to the user of the operator's certificate, and turns authentication on, which
- * needs the user root too. Neither user has a password. */
-static void add_administrator(struct host *h, struct draft *d, const char *name)
-{
-    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
-    Etcdserverpb__AuthUserAddRequest user = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
-    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
-    Etcdserverpb__AuthRoleAddRequest role = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
-    Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
-    options.no_password = true;
-    user.options = &options;
-    role.name = grant.role = ASK_TEXT("root");
-    draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_role_add = &role});
-    STRINGS_EACH (each, STRINGS("root", name)) {
-        user.name = grant.user = ASK_TEXT(*each);
-        draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_user_add = &user});
-        draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_user_grant_role = &grant});
-    }
-    draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.auth_enable = &enable});
-}
-
 /* Founds a new cluster. The record is written before the store, so that after a crash the repeated
  * command recognizes the store as its own, and not as foreign data. */
 static void found(struct host *h, const struct local_data *data)
@@ -102,7 +81,7 @@ static void found(struct host *h, const struct local_data *data)
     draft_begin(h, &draft);
     draft_open(h, &draft);
     if (administrator != NULL) {
-        add_administrator(h, &draft, administrator);
+        draft_enable_auth(h, &draft, administrator);
     }
     draft_finish(h, &draft, &(struct draft_edits){0}, &h->record, 0);
     host_commit_data(h, data);
