@@ -294,6 +294,35 @@ class Adopted(OperatorsCase):
         self.refuses(a.site.add("b"), "not that of the invitation", "up", "--join", a.invite(),
                      f"--endpoints={other.url}")
 
+    def test_the_password_of_a_host_is_not_shown_to_another_cluster(self):
+        """Both have the same password, so a login would succeed."""
+        a, other = self.sole(PLAIN, PASSWORD), self.sole(PLAIN, PASSWORD)
+        self.wait_named(other)
+        a.stop()
+        self.refuses(a, "(?s)user name is empty.*--user", "up", "--join", other.invite(), BRIEFLY)
+
+    def test_a_host_asks_the_cluster_that_it_would_leave_with_its_stored_credentials(self):
+        a, _, _ = self.adopted("abc", SERVER_ONLY, PASSWORD)
+        other = self.sole(SERVER_ONLY, OPEN)
+        self.wait_named(other)
+        a.stop()
+        self.refuses(a, "member of another cluster, .* which is serving", "up", "--join",
+                     other.invite(), *other.site.admin_flags())
+
+    def test_an_invitation_from_before_clients_needed_certificates_is_refused(self):
+        (a,) = self.site(TWO_CAS).by_hand("a")
+        a.adopt(**{"trusted-ca-file": "", "client-cert-auth": "false"})
+        old = a.invite()
+        a.stop()
+        (a.state_dir / "overrides.env").write_text(
+            f"ETCD_TRUSTED_CA_FILE={a.site.ca}.crt\nETCD_CLIENT_CERT_AUTH=true\n")
+        a.up()
+        b = a.site.add("b")
+        self.refuses(b, "would need none. Get a new invitation", "up", "--join", old, "--dry-run",
+                     *flags_of(b, "trusted-ca-file", "client-cert-auth"))
+        self.refuses(b, "needs --trusted-ca-file$", "up", "--join", a.invite(),
+                     *flags_of(b, "trusted-ca-file", "client-cert-auth"))
+
     def test_nothing_joins_or_is_shared_while_etcd_remains(self):
         a, b, _ = self.site(PLAIN).by_hand("abc", self.etcd())
         a.adopt()

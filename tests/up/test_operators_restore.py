@@ -252,6 +252,23 @@ class Restores(OperatorsCase):
         self.restore(a, f"--gone={b.url}", verb="recover")
         self.put(other, "key")
 
+    def test_neither_password_nor_token_goes_to_an_old_address(self):
+        """The other cluster has the same password, and would give its status after a login."""
+        a, b = self.adopted("ab", PLAIN, PASSWORD)
+        a.stop(), b.stop()
+        other = self.site(PLAIN).add("other", ports=(b.port, b.peer_port))
+        other.launch_by_hand("--initial-cluster-token=other").wait_serving()
+        other.site.enable_auth(other, PASSWORD)
+        self.refuses(a, "still answer: b", "recover", f"--gone={b.url}")
+
+    def test_a_moved_state_directory_stays_one_with_pintles_cas(self):
+        a, = self.cluster("a")
+        snapshot = self.snapshot(a)
+        a.stop()
+        (a.state_dir / "cluster").unlink()
+        moved = a.state_dir.rename(a.home / "moved")
+        self.assertIn("gets new CAs", a.run("restore", snapshot, f"--state-dir={moved}"))
+
     def test_a_blank_host_brings_an_invitation_or_its_files(self):
         a, = self.adopted("a", TWO_CAS)
         self.wait_named(a)
@@ -263,6 +280,8 @@ class Restores(OperatorsCase):
         a.stop()
         b, c = map(a.site.add, "bc")
         self.refuses(b, "--cert-file", "restore", a.backups, invitation, "--gone=a", APPLY)
+        self.refuses(b, "does not say what TLS", "restore", a.backups,
+                     f"--invitation={a.state_dir}/cluster", "--gone=a")
         self.refuses(b, "no user root.*authentication on", "restore", of_open, invitation,
                      "--gone=a", *b.tls_flags(), APPLY)
         self.assertIn(LOCKED_OUT, self.plan(b, a.backups, invitation, "--gone=a", *b.tls_flags()))

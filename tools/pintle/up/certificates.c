@@ -108,14 +108,18 @@ static void drop(struct host *h, const char *name)
     h->settings = kept;
 }
 
+bool certificates_were_operators(struct host *h)
+{
+    const char *state_dir = str_or(setting_in(h->saved, OPT_STATE_DIR->name), h->state_dir);
+    return !str_eq(str_or(setting_in(h->saved, OPT_CERT_FILE->name), ""),
+                   path_join(h->arena, state_dir, STATE_SERVER ".crt"));
+}
+
 /* A host that moves between the two kinds of clusters keeps no TLS setting of the former one.
  * Returns whether it has saved ones that it keeps. */
 static bool drop_other_kind(struct host *h)
 {
-    const char *state_dir = str_or(setting_in(h->saved, OPT_STATE_DIR->name), h->state_dir);
-    bool had_operators = !str_eq(str_or(setting_in(h->saved, OPT_CERT_FILE->name), ""),
-                                 path_join(h->arena, state_dir, STATE_SERVER ".crt"));
-    if (h->saved == NULL || had_operators == host_has_operators_tls(h)) {
+    if (h->saved == NULL || certificates_were_operators(h) == host_has_operators_tls(h)) {
         return h->saved != NULL;
     }
     for (const struct flag *f = up_tls_flags; f->name != NULL; f++) {
@@ -336,6 +340,17 @@ static void verify(struct host *h, const char *file, int purpose, const char *ca
     }
 }
 
+const char *certificates_admin_user(struct host *h)
+{
+    struct slice pem = read_pem(h, h->admin.tls.cert_file);
+    X509 *certificate = is_on(h, OPT_CLIENT_CERT_AUTH) ? tls_pem_next_certificate(&pem) : NULL;
+    char *found = certificate != NULL ? tls_common_name(certificate) : NULL;
+    const char *name = found != NULL ? str_copy(h->arena, found) : NULL;
+    free(found);
+    X509_free(certificate);
+    return name;
+}
+
 /* The new store has no password, so nobody could ever get in if these files did not work. */
 const char *certificates_check_founder(struct host *h)
 {
@@ -355,9 +370,7 @@ const char *certificates_check_founder(struct host *h)
     struct tls_pair pair;
     const char *why =
         tls_pair_init(&pair, read_pem(h, admin->cert_file), read_pem(h, admin->key_file));
-    char *found = why == NULL ? tls_common_name(pair.certificate) : NULL;
-    const char *name = found != NULL ? str_copy(h->arena, found) : NULL;
-    free(found);
+    const char *name = why == NULL ? certificates_admin_user(h) : NULL;
     tls_pair_deinit(&pair);
     if (name == NULL) {
         host_fail(h, "cannot use --cert and --key for an administrator: %s",
@@ -418,6 +431,12 @@ struct client_tls certificates_for_peers(struct host *h)
         .insecure_skip_verify = certificates_are_automatic(h, true)};
 }
 
+bool certificates_are_mutual(struct host *h, bool is_peer)
+{
+    return has(h, is_peer ? OPT_PEER_TRUSTED_CA_FILE : OPT_TRUSTED_CA_FILE) ||
+           is_on(h, is_peer ? OPT_PEER_CLIENT_CERT_AUTH : OPT_CLIENT_CERT_AUTH);
+}
+
 const char *certificates_describe(struct host *h, bool is_peer)
 {
     size_t n_plain = 0, n_secure = 0;
@@ -426,8 +445,7 @@ const char *certificates_describe(struct host *h, bool is_peer)
         n_plain += count_urls(h, *key, false);
         n_secure += count_urls(h, *key, true);
     }
-    bool is_mutual = has(h, is_peer ? OPT_PEER_TRUSTED_CA_FILE : OPT_TRUSTED_CA_FILE) ||
-                     is_on(h, is_peer ? OPT_PEER_CLIENT_CERT_AUTH : OPT_CLIENT_CERT_AUTH);
+    bool is_mutual = certificates_are_mutual(h, is_peer);
     return n_secure == 0 ? "no TLS"
            : n_plain > 0 ? "URLs with and without TLS"
            : is_mutual   ? "mutual TLS"

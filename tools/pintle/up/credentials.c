@@ -58,6 +58,10 @@ void host_choose_admin(struct host *h)
     stored.tls.ca_file = followed(h, stored.tls.ca_file, OPT_TRUSTED_CA_FILE);
     stored.tls.cert_file = followed(h, stored.tls.cert_file, OPT_CERT_FILE);
     stored.tls.key_file = followed(h, stored.tls.key_file, OPT_KEY_FILE);
+    /* The stored password is for the recorded cluster, and an invitation may be of another one. */
+    if (!h->is_adopting && !str_eq(str_or(h->record.cas.name, h->cas.name), h->cas.name)) {
+        stored.user = stored.password = NULL;
+    }
     admin = admin_merge(admin, stored);
     if (error != NULL) {
         host_fail(h, "%s", error);

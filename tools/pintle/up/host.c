@@ -341,6 +341,11 @@ void host_choose_cas(struct host *h, const struct host_record *invitation)
 {
     const struct authorities *own = host_has_keys(h) ? &h->record.cas : NULL;
     h->invited = invitation != NULL ? invitation->settings : NULL;
+    if (invitation != NULL && keys_are_operators(&invitation->cas) && h->invited == NULL &&
+        h->saved == NULL && !certificates_are_given(h)) {
+        host_fail(h, "this is a host's record, which does not say what TLS the cluster has. Use an "
+                     "invitation of `pintle invite`, or give --cert-file and the flags beside it.");
+    }
     if (invitation != NULL &&
         (own == NULL || keys_compare(h->arena, own, &invitation->cas) >= KEYS_NEWER)) {
         host_use_cas(h, invitation->cas);

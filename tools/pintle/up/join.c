@@ -168,17 +168,33 @@ static uint64_t time_at(struct host *h, const char *url, uint64_t own_ms)
     return least_ms <= 0 && most_ms >= 0 ? own_ms : (uint64_t)MAX((int64_t)own_ms + most_ms, 0);
 }
 
-/* The host's own cluster, if that has a quorum. It may have other CAs than the target. */
+/* The host's own cluster, if that has a quorum. It may have other CAs than the target, and the
+ * credentials in the flags are the target's. */
 static const struct target *ask_home(struct host *h, const struct join *j)
 {
     if (!host_has_keys(h)) {
         return NULL;
     }
-    const struct authorities cas = h->cas;
-    host_use_cas(h, h->record.cas);
+    const struct admin admin = h->admin;
+    const struct client_tls tls = h->tls;
+    if (keys_are_operators(&h->record.cas)) {
+        const char *unread = NULL;
+        h->admin = admin_load(h->arena, h->state_dir, &unread);
+        if (unread != NULL) {
+            host_fail(h, "%s", unread);
+        }
+        h->tls = h->admin.tls;
+        h->tls.insecure_skip_verify =
+            str_eq(str_or(setting_in(h->saved, OPT_AUTO_TLS->name), ""), "true") &&
+            setting_in(h->saved, OPT_CERT_FILE->name) == NULL;
+    } else {
+        host_check(h, keys_issue_root(h->arena, &h->record.cas, &h->tls, &h->ec));
+    }
+    h->tls.detour = tls.detour;
     const struct target *home =
         ask_quorum_of(h, ask_urls_of(h, h->record.members), j->data.cluster_id);
-    host_use_cas(h, cas);
+    h->admin = admin;
+    h->tls = tls;
     return home;
 }
 
@@ -239,11 +255,31 @@ static void check_name(struct host *h, struct join *j, const char *const *urls)
     }
 }
 
+/* An invitation from before the cluster asked its clients for certificates would give it a member
+ * that does not ask. So a host that would not ask calls the cluster once without its certificate. */
+static void refuse_weaker_port(struct host *h, const struct join *j)
+{
+    const struct client_tls tls = h->tls;
+    if (h->saved != NULL || tls.cert_file == NULL || certificates_are_mutual(h, false)) {
+        return;
+    }
+    h->tls.cert_file = h->tls.key_file = NULL;
+    const struct answer *bare = ask_each(h, STRINGS(j->target.url));
+    h->tls = tls;
+    if (bare->status == NULL) {
+        host_fail(h,
+                  "the member at %s seems to need a client's certificate (%s), and with this "
+                  "invitation this host would need none. Get a new invitation there.",
+                  bare->url, bare->error);
+    }
+}
+
 static void decide(struct host *h, struct join *j, const char *const *urls)
 {
     j->target = ask_target(h, urls);
     if (host_has_operators_tls(h) && j->plan.name == NULL) { /* only for the first plan */
         check_name(h, j, urls);
+        refuse_weaker_port(h, j);
     }
     host_follow_notes(h, notes_of(h->arena, j->target.roles, NOTE_CA));
     const char *address = choose_address(h, &j->target);

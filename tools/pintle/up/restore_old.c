@@ -173,10 +173,14 @@ const char *const *restore_succeed(struct host *h, struct restore *r,
 }
 
 /* The operator's CA may have issued certificates to other clusters too, and those of a member or of
- * this host may have expired. */
+ * this host may have expired. The operator says that the listener is no member, so it gets no
+ * password. */
 static bool is_other_program(struct host *h, const struct restore *r, const char *url)
 {
+    const char *password = h->admin.password;
+    h->admin.password = NULL;
     const struct answer *answer = ask_each(h, STRINGS(url));
+    h->admin.password = password;
     if (!keys_are_operators(&h->cas)) {
         return answer->is_refused;
     }

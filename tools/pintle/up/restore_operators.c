@@ -1,15 +1,11 @@
 /* restore_operators.c - what a restore does differently with the operator's certificates; see
  * restore.h. */
 #include <inttypes.h>
-#include <openssl/pem.h>
-#include <stdlib.h>
 
-#include "api/tls/name.h"
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "engine/auth_password.h"
 #include "recovery/migrate/survivor.h"
-#include "tools/cli/text.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/restore.h"
@@ -18,12 +14,9 @@
 
 bool restore_choose_name(struct host *h, struct restore *r)
 {
-    const char *own_file = path_join(h->arena, h->state_dir, STATE_SERVER ".crt");
     bool brings_files = certificates_are_given(h);
     /* The settings tell the host's kind even if its record is lost. */
-    bool has_files = h->saved != NULL
-                         ? !str_eq(str_or(setting_in(h->saved, OPT_CERT_FILE->name), ""), own_file)
-                         : brings_files;
+    bool has_files = h->saved != NULL ? certificates_were_operators(h) : brings_files;
     bool is_operators = keys_are_operators(&h->record.cas) || (!host_has_keys(h) && has_files);
     if (r->has_invitation) {
         if (h->saved != NULL && is_operators && !keys_are_operators(&r->invitation.cas)) {
@@ -99,23 +92,6 @@ static bool is_root(struct auth *auth, const char *user)
            auth_check_root(auth, &(struct auth_identity){user, auth_revision(auth)}) == OK;
 }
 
-static bool has_root_certificate(struct host *h, struct auth *auth)
-{
-    FILE *file = h->admin.tls.cert_file != NULL ? fopen(h->admin.tls.cert_file, "re") : NULL;
-    if (file == NULL) {
-        return false;
-    }
-    X509 *certificate = PEM_read_X509(file, NULL, NULL, NULL);
-    char *user = certificate != NULL ? tls_common_name(certificate) : NULL;
-    bool counts = false;
-    (void)!text_bool(host_setting(h, OPT_CLIENT_CERT_AUTH), &counts, NULL); /* unset: false */
-    counts &= is_root(auth, user);
-    free(user);
-    X509_free(certificate);
-    (void)fclose(file);
-    return counts;
-}
-
 static bool has_root_password(const struct host *h, struct auth *auth)
 {
     char hash[AUTH_HASH_BYTES];
@@ -127,7 +103,7 @@ static bool has_root_password(const struct host *h, struct auth *auth)
 void restore_check_admin(struct host *h, const struct restore *r)
 {
     struct auth *auth = engine_auth(r->draft.engine);
-    if (auth_enabled(auth) && !has_root_certificate(h, auth) && !has_root_password(h, auth)) {
+    if (!is_root(auth, certificates_admin_user(h)) && !has_root_password(h, auth)) {
         printf("  Warning: this host's credentials are not those of a restored user with the role "
                "root, so pintlectl will need flags, and `pintle invite` will fail. Give --user, or "
                "--cert and --key, to this command, or later to `pintle up`.\n");
