@@ -327,6 +327,7 @@ class Rig(contextlib.ExitStack):
         with Stranger(self.host) as stranger, Writer(self.cluster) as self.writer:
             try:
                 process = self.run(command, fault)
+                last_step = len(self.steps.seen) - 1 if process else None
                 while process is None:
                     self.meddle(chance)
                     if chance.random() < 0.3 and (self.has_etcd or command == "fail"):
@@ -349,6 +350,8 @@ class Rig(contextlib.ExitStack):
         require(starts and (stranger.answers["refused"] or self.layout is Three),
                 "the observers saw nothing")
         require(self.listing() == own_files, f"{own_files} became {self.listing()}")
+        if last_step is not None:  # it had fewer files to move, and ended before the fault
+            self.play(command, chance, dataclasses.replace(fault, step=last_step))
 
     # --- checks ---
 
