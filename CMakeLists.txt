@@ -86,7 +86,7 @@ pintle_library(member_settings DIR tools/pintle
   DEPS pintle_raft_member pintle_srv pintle_cli PkgConfig::CRYPTO)
 # pintlectl finds this host's member in the record.
 pintle_library(host_record    DIR tools/pintle/state FILES admin record DEPS pintle_base pintle_client)
-pintle_library(server         DIR tools/pintle SUBDIRS preflight state
+pintle_library(server         DIR tools/pintle SUBDIRS heal preflight state
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_cli pintle_migrate
        pintle_backup pintle_offsite pintle_member_settings pintle_host_record pintle_report pintle_yaml

@@ -5,7 +5,7 @@
  *             with two uses, a wrong checksum, a missing or surplus record or row. It also finds a
  *             key index or a digest that differs from the records. The top of scrub.c explains why
  *             changes between the steps hide none of that.
- * Callers     tools/pintle/heal_scrub.c, for an engine on LMDB.
+ * Callers     tools/pintle/heal/heal_scrub.c, for an engine on LMDB.
  * Thread      one that may wait for the disk. One scrub at a time uses an engine.
  * Invariants  No read transaction outlasts a step, so LMDB can reuse the store's freed pages.
  *             The position within a pass is kept in the engine, and the saved index carries it over

@@ -5,7 +5,7 @@
  *             owner, which may be running too. These functions compare the flags with a member
  *             list. A name or an address that is not in the list is no error, because members are
  *             renamed and moved.
- * Callers     tools/pintle/ownership.c; the simulator.
+ * Callers     tools/pintle/heal/ownership.c; the simulator.
  * Thread      any; there is no state and no I/O.
  */
 #ifndef RAFT_MEMBER_OWNER_H

@@ -34,7 +34,7 @@ void directory_restore(struct node *n, struct sim_history *start);
 /* `d` is on the shelf, and afterwards describes the directory that was taken away. */
 void directory_mount(struct node *n, struct directory *d);
 
-/* Before a start on an empty directory: learn from the peers what tools/pintle/past.c would. */
+/* Before a start on an empty directory: learn from the peers what tools/pintle/heal/past.c would. */
 void directory_ask_peers(struct node *n);
 /* Mark the member's shelved directories of `h` as outdated. */
 void directory_outdate(const struct node *n, const struct sim_history *h);

@@ -13,7 +13,7 @@
 #include "raft/peer/headers.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/discovery.h"
-#include "tools/pintle/past.h"
+#include "tools/pintle/heal/past.h"
 #include "tools/pintle/remote.h"
 #include "tools/pintle/srv_cluster.h"
 #include "tools/pintle/urls.h"

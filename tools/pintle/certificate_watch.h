@@ -3,7 +3,7 @@
  * What        Each certificate or CA file gets a gauge with its expiry, and a daily warning in its
  *             last 30 days. Both describe the certificates that a handshake would use now. So if a
  *             file was replaced by an unusable one, they still describe its earlier content.
- * Callers     tools/pintle/claim_watch.c, and the preflight check.
+ * Callers     tools/pintle/heal/claim_watch.c, and the preflight check.
  * Thread      one at a time. It reads the files that have changed.
  */
 #ifndef TOOLS_PINTLE_CERTIFICATE_WATCH_H

@@ -26,7 +26,7 @@
 #include "recovery/backup/backup.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/offsite/service.h"
-#include "tools/pintle/claim_watch.h"
+#include "tools/pintle/heal/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
 #include "tools/pintle/state/succession.h"
 #include "wal/repair.h"

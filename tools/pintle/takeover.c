@@ -9,8 +9,8 @@
 #include "recovery/migrate/migrate.h"
 #include "recovery/migrate/survivor.h"
 #include "tools/pintle/cluster.h"
-#include "tools/pintle/directory_owner.h"
 #include "tools/pintle/flag_table.h"
+#include "tools/pintle/heal/directory_owner.h"
 #include "tools/pintle/tls_trial.h"
 #include "wal/wal.h"
 

@@ -10,7 +10,7 @@
 #include "recovery/migrate/own_member.h"
 #include "recovery/migrate/replay.h"
 #include "tools/pintle/flag_table.h"
-#include "tools/pintle/ownership.h"
+#include "tools/pintle/heal/ownership.h"
 #include "tools/pintle/preflight/checks.h"
 #include "tools/pintle/takeover.h"
 

@@ -12,7 +12,7 @@
 #include "base/ip.h"
 #include "base/url.h"
 #include "base/url_socket.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/preflight/checks.h"
 
 struct listen_url {

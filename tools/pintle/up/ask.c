@@ -19,7 +19,7 @@
 #include "base/timestamp.h"
 #include "base/url.h"
 #include "recovery/diagnosis/facts.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/certificates.h"

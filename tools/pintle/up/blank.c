@@ -11,7 +11,7 @@
 #include "base/string_list.h"
 #include "base/thread.h"
 #include "base/url.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/state/keys.h"
 
 #define PATH "/pintle/blank"

@@ -14,7 +14,7 @@
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "base/url.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/state/statement.h"

@@ -12,7 +12,7 @@
 #include "base/linked.h"
 #include "base/shell_word.h"
 #include "base/string_list.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/up/ask.h"
 
 #define UNIT_FILE "/etc/systemd/system/" HOST_UNIT

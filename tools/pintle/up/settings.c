@@ -12,7 +12,7 @@
 #include "tools/cli/text.h"
 #include "tools/lib/report/settings.h"
 #include "tools/pintle/flag_table.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/trial.h"

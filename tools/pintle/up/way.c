@@ -10,7 +10,7 @@
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "base/url.h"
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
 

@@ -104,7 +104,7 @@ static bool knows(const struct sim_host *x, const struct sim_host *y)
     return false;
 }
 
-/* As in tools/pintle/find_peers.h. */
+/* As in tools/pintle/heal/find_peers.h. */
 static bool finds(const struct sim_host *x, const struct sim_host *y)
 {
     EACH_HOST (h) {

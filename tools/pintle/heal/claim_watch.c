@@ -1,5 +1,5 @@
 /* claim_watch.c - see claim_watch.h. */
-#include "tools/pintle/claim_watch.h"
+#include "tools/pintle/heal/claim_watch.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -15,9 +15,9 @@
 #include "engine/auth.h"
 #include "raft/member/owner.h"
 #include "tools/pintle/certificate_watch.h"
-#include "tools/pintle/find_peers.h"
-#include "tools/pintle/own_address.h"
-#include "tools/pintle/ownership.h"
+#include "tools/pintle/heal/find_peers.h"
+#include "tools/pintle/heal/own_address.h"
+#include "tools/pintle/heal/ownership.h"
 #include "tools/pintle/remote.h"
 #include "tools/pintle/server.h"
 #include "tools/pintle/start_failure.h"

@@ -9,7 +9,7 @@
 #include "base/condition.h"
 #include "base/thread.h"
 #include "engine/saved_index.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 
 #define NS_PER_MS 1000000
 #define MS_PER_S 1000u

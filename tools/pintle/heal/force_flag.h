@@ -7,8 +7,8 @@
  * Thread      main.
  * Source      docs/decisions/0047-forced-starts.md
  */
-#ifndef TOOLS_PINTLE_FORCE_FLAG_H
-#define TOOLS_PINTLE_FORCE_FLAG_H
+#ifndef TOOLS_PINTLE_HEAL_FORCE_FLAG_H
+#define TOOLS_PINTLE_HEAL_FORCE_FLAG_H
 
 #include "tools/pintle/config.h"
 

@@ -1,5 +1,5 @@
 /* directory_owner.c - see directory_owner.h. */
-#include "tools/pintle/directory_owner.h"
+#include "tools/pintle/heal/directory_owner.h"
 
 #include <stdlib.h>
 

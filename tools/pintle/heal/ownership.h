@@ -8,11 +8,11 @@
  * Callers     tools/pintle/run.c, claim_watch.c.
  * Thread      main, before this process listens or changes the directory; waits for answers.
  */
-#ifndef TOOLS_PINTLE_OWNERSHIP_H
-#define TOOLS_PINTLE_OWNERSHIP_H
+#ifndef TOOLS_PINTLE_HEAL_OWNERSHIP_H
+#define TOOLS_PINTLE_HEAL_OWNERSHIP_H
 
 #include "api/peer/transport.h"
-#include "tools/pintle/directory_owner.h"
+#include "tools/pintle/heal/directory_owner.h"
 
 /* `d` is the result of directory_owner_read, and may be read again to include the log. c->dial must
  * be filled in. ERR_FOREIGN: the directory belongs to another member or process, which the error's

@@ -9,8 +9,8 @@
  * Callers     tools/pintle/serve.c.
  * Thread      one of its own.
  */
-#ifndef TOOLS_PINTLE_CLAIM_WATCH_H
-#define TOOLS_PINTLE_CLAIM_WATCH_H
+#ifndef TOOLS_PINTLE_HEAL_CLAIM_WATCH_H
+#define TOOLS_PINTLE_HEAL_CLAIM_WATCH_H
 
 struct server;
 struct claim_watch;

@@ -13,7 +13,7 @@
 #include "engine/check.h"
 #include "raft/member/space.h"
 #include "recovery/migrate/store_file.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 
 static struct file_path full_path(const struct heal *h, const char *name)
 {

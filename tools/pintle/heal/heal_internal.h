@@ -4,8 +4,8 @@
  * Callers     tools/pintle/heal*.c.
  * Thread      see the groups of fields.
  */
-#ifndef TOOLS_PINTLE_HEAL_INTERNAL_H
-#define TOOLS_PINTLE_HEAL_INTERNAL_H
+#ifndef TOOLS_PINTLE_HEAL_HEAL_INTERNAL_H
+#define TOOLS_PINTLE_HEAL_HEAL_INTERNAL_H
 
 #include "api/etcd/question_history.h"
 #include "base/assert.h"

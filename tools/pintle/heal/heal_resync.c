@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "engine/resync.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 
 #define ASK_MS 300000u /* the source may have to read its whole store */
 #define WAIT_MS 50u    /* between checks whether this store has caught up with the source's */

@@ -8,7 +8,7 @@
 #include "engine/digest.h"
 #include "engine/resync.h"
 #include "raft/peer/headers.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 
 #define CONTENT_TYPE "application/octet-stream"
 #define QUESTION_BYTES_MAX 4096u /* a longer request gets the status 400 */

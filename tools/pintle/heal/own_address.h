@@ -2,11 +2,11 @@
  *
  * What        Decides from --listen-peer-urls and this host's addresses. It resolves no name and
  *             sends nothing, so a name, a NAT and a load balancer give "not known".
- * Callers     tools/pintle/ownership.c, claim_watch.c, preflight/listeners.c.
+ * Callers     tools/pintle/heal/ownership.c, claim_watch.c, preflight/listeners.c.
  * Thread      any.
  */
-#ifndef TOOLS_PINTLE_OWN_ADDRESS_H
-#define TOOLS_PINTLE_OWN_ADDRESS_H
+#ifndef TOOLS_PINTLE_HEAL_OWN_ADDRESS_H
+#define TOOLS_PINTLE_HEAL_OWN_ADDRESS_H
 
 #include <stdbool.h>
 

@@ -1,12 +1,12 @@
 /* force_flag.c - see force_flag.h. */
-#include "tools/pintle/force_flag.h"
+#include "tools/pintle/heal/force_flag.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/files.h"
 #include "base/mem.h"
-#include "tools/pintle/directory_owner.h"
+#include "tools/pintle/heal/directory_owner.h"
 
 #define MARK "FORCED"
 

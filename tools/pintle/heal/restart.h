@@ -6,8 +6,8 @@
  * Callers     tools/pintle, also inside `pintle-kube server`.
  * Thread      restart_in_place: any. The others: main, before the server's threads start.
  */
-#ifndef TOOLS_PINTLE_RESTART_H
-#define TOOLS_PINTLE_RESTART_H
+#ifndef TOOLS_PINTLE_HEAL_RESTART_H
+#define TOOLS_PINTLE_HEAL_RESTART_H
 
 #include "base/err.h"
 #include "base/repair.h"

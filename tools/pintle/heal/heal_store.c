@@ -25,7 +25,7 @@
 #include "engine/check.h"
 #include "engine/resync.h"
 #include "engine/saved_index.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 #include "wal/repair.h"
 
 /* An unreadable page counts as damage after this many restarts, which take 13 s together. */

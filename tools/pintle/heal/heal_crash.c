@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/crash.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 
 #define REASON "crash by "
 

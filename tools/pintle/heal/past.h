@@ -8,8 +8,8 @@
  * Thread      main; waits, bounded by the timeouts.
  * Source      raft/README.md, "An empty member"
  */
-#ifndef TOOLS_PINTLE_PAST_H
-#define TOOLS_PINTLE_PAST_H
+#ifndef TOOLS_PINTLE_HEAL_PAST_H
+#define TOOLS_PINTLE_HEAL_PAST_H
 
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/config.h"

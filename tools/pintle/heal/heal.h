@@ -11,8 +11,8 @@
  * Callers     tools/pintle/serve.c, in the order of the functions below.
  * Thread      main, which is the first loop. Scrub and comparison have a thread each.
  */
-#ifndef TOOLS_PINTLE_HEAL_H
-#define TOOLS_PINTLE_HEAL_H
+#ifndef TOOLS_PINTLE_HEAL_HEAL_H
+#define TOOLS_PINTLE_HEAL_HEAL_H
 
 #include "api/http/exchange.h"
 

@@ -3,7 +3,7 @@
  * One environment variable carries the state: "<process id> <restarts in a row> <enum err>
  * <reason>". A child process inherits it, and ignores it because the process id differs.
  */
-#include "tools/pintle/restart.h"
+#include "tools/pintle/heal/restart.h"
 
 #include <errno.h>
 #include <fcntl.h>

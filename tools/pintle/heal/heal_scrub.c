@@ -3,7 +3,7 @@
 
 #include "engine/saved_index.h"
 #include "engine/scrub.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 #include "wal/format.h"
 #include "wal/repair.h"
 

@@ -19,7 +19,7 @@
 #include "engine/digest.h"
 #include "engine/resync.h"
 #include "engine/saved_index.h"
-#include "tools/pintle/heal_internal.h"
+#include "tools/pintle/heal/heal_internal.h"
 
 #define ASK_MS 2000u
 #define ASIDE_INTERVAL_MS 200u

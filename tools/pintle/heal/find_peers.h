@@ -8,8 +8,8 @@
  * Callers     claim_watch.c, if the program that embeds the server has set members_move (run.h).
  * Thread      any but an event loop's, because it waits for answers.
  */
-#ifndef TOOLS_PINTLE_FIND_PEERS_H
-#define TOOLS_PINTLE_FIND_PEERS_H
+#ifndef TOOLS_PINTLE_HEAL_FIND_PEERS_H
+#define TOOLS_PINTLE_HEAL_FIND_PEERS_H
 
 #define FIND_PEERS_URLS_MAX 64u /* of one search; further ones are not asked */
 

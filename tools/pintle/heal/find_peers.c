@@ -1,5 +1,5 @@
 /* find_peers.c - see find_peers.h. */
-#include "tools/pintle/find_peers.h"
+#include "tools/pintle/heal/find_peers.h"
 
 #include <stdlib.h>
 

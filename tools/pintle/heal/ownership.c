@@ -3,7 +3,7 @@
  * The directory's member list may be old: the member may have been down during `member update`.
  * Where flags and directory disagree, a running member's list therefore decides.
  */
-#include "tools/pintle/ownership.h"
+#include "tools/pintle/heal/ownership.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,8 +11,8 @@
 
 #include "raft/member/owner.h"
 #include "tools/pintle/cluster.h"
-#include "tools/pintle/own_address.h"
-#include "tools/pintle/past.h"
+#include "tools/pintle/heal/own_address.h"
+#include "tools/pintle/heal/past.h"
 #include "tools/pintle/remote.h"
 #include "wal/repair.h"
 

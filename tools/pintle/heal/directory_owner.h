@@ -2,12 +2,12 @@
  * list.
  *
  * What        Reads the ids in the log and the member list in the store, of Pintle or of etcd.
- * Callers     tools/pintle/ownership.c, force_flag.c, takeover.c.
+ * Callers     tools/pintle/heal/ownership.c, force_flag.c, takeover.c.
  * Thread      main, before the directory is opened.
  * Invariants  No file is changed.
  */
-#ifndef TOOLS_PINTLE_DIRECTORY_OWNER_H
-#define TOOLS_PINTLE_DIRECTORY_OWNER_H
+#ifndef TOOLS_PINTLE_HEAL_DIRECTORY_OWNER_H
+#define TOOLS_PINTLE_HEAL_DIRECTORY_OWNER_H
 
 #include "engine/engine.h"
 #include "tools/pintle/config.h"

@@ -1,5 +1,5 @@
 /* own_address.c - see own_address.h. */
-#include "tools/pintle/own_address.h"
+#include "tools/pintle/heal/own_address.h"
 
 #include <errno.h>
 #include <netdb.h>

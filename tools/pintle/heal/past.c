@@ -1,5 +1,5 @@
 /* past.c - see past.h. */
-#include "tools/pintle/past.h"
+#include "tools/pintle/heal/past.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
