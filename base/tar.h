@@ -1,7 +1,7 @@
 /* tar.h - writes a tar archive into memory.
  *
  * What        Regular files of root, in the ustar format. The same calls give the same bytes.
- * Callers     cluster/system/pause.c, tools/lib/report.
+ * Callers     cluster/runtime/act/pause.c, tools/lib/report.
  * Thread      the archive's owner.
  */
 #ifndef BASE_TAR_H

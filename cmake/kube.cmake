@@ -154,7 +154,7 @@ pintle_library(hosts          DIR cluster
 
 include(${PROJECT_SOURCE_DIR}/cmake/embed_units.cmake)
 pintle_library(cluster        DIR cluster
-  SUBDIRS system server record/act host/act up/act members/act restore/act settings/act keys/act status/act failover/act
+  SUBDIRS system server record/act host/act up/act members/act restore/act settings/act keys/act status/act failover/act runtime/act checks/act
   DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
        pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
        pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_migrate pintle_backup
@@ -198,6 +198,6 @@ pintle_program(pintle-bench-dns DIR bench/dns DEPS pintle_kube_dns)
 
 # Link-time optimization knows neither symbols that are defined in assembly, nor switches of stacks.
 if(CMAKE_C_FLAGS MATCHES "-flto")
-  set_source_files_properties(cluster/system/pause_program.c base/stack.c
+  set_source_files_properties(cluster/runtime/act/pause_program.c base/stack.c
     PROPERTIES COMPILE_OPTIONS -fno-lto)
 endif()

@@ -147,7 +147,7 @@ struct runtime_use_facts {
     const char *const *registries; /* the registries for which it has settings */
     const struct val *drop_ins;    /* the drop-ins as they are now, merged */
     const char *drop_in_error;
-    const struct val *system_files, *system_registries; /* see cluster/system/runtime.h */
+    const struct val *system_files, *system_registries; /* see cluster/runtime/act/runtime.h */
 };
 
 /* The usual sockets of container runtimes, at which agents in pods look for one. The list ends with

@@ -3,7 +3,7 @@
  * What        The format is that of k3s, with a further section `proxy`. It is parsed here, and
  *             translated for containerd 1.6 and later. Whatever containerd could not honor is
  *             refused. See docs/kubernetes/images.md.
- * Callers     cluster/system/registries.c.
+ * Callers     cluster/runtime/act/registries.c.
  * Thread      the arena's owner.
  * Invariants  No error message contains a password or a URL, because `status` shows these messages
  *             across the whole cluster.

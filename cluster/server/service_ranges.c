@@ -3,9 +3,9 @@
 
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/part.h"
+#include "cluster/checks/act/check_facts.h"
 #include "cluster/record/ranges.h"
 #include "cluster/server/server.h"
-#include "cluster/system/check_facts.h"
 
 struct node_list {
     struct arena *arena;

@@ -16,8 +16,8 @@
 #include "base/string_list.h"
 #include "base/version.h"
 #include "cluster/host/act/service.h"
+#include "cluster/runtime/act/runtime.h"
 #include "cluster/system/bundle.h"
-#include "cluster/system/runtime.h"
 #include "node/kubelet/host/files.h"
 
 #define PACKAGE_PROGRAM "/usr/bin/pintle-kube"

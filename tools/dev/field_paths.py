@@ -20,9 +20,9 @@ import generate  # noqa: E402
 EXCEPTIONS = "tools/dev/field_paths.txt"
 KUBERNETES = "(api/kube|controllers|node|cluster)/"
 KUBELET = ("node/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
-           "cluster/system/check_facts", "cluster/system/node_checks",
-           "cluster/system/smoke_test",
-           "cluster/system/runtime_node", "cluster/system/test_pods")
+           "cluster/checks/act/check_facts", "cluster/checks/act/node_checks",
+           "cluster/checks/act/smoke_test",
+           "cluster/runtime/act/runtime_node", "cluster/checks/act/test_pods")
 
 STRING = r'"[^"\\\n]*(?:\\.[^"\\\n]*)*"'
 CHARACTER = r"'(?:\\.|[^'\\\n])+'"

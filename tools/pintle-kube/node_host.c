@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "cluster/host/act/service.h"
-#include "cluster/system/runtime.h"
+#include "cluster/runtime/act/runtime.h"
 
 const struct option_group node_host_options = {.flags = node_host_flags};
 

@@ -1,13 +1,13 @@
 /* node_host.h - the flags of `node` for the checks of its host.
  *
- * What        See cluster/system/node_checks.h.
+ * What        See cluster/checks/act/node_checks.h.
  * Callers     node.c.
  * Thread      main.
  */
 #ifndef TOOLS_PINTLE_KUBE_NODE_HOST_H
 #define TOOLS_PINTLE_KUBE_NODE_HOST_H
 
-#include "cluster/system/node_checks.h"
+#include "cluster/checks/act/node_checks.h"
 #include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/program.h"
 

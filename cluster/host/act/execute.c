@@ -12,10 +12,10 @@
 #include "cluster/keys/act/set_aside.h"
 #include "cluster/keys/rotation.h"
 #include "cluster/members/act/join.h"
+#include "cluster/runtime/act/registries.h"
+#include "cluster/runtime/act/runtime_service.h"
 #include "cluster/settings/act/settings.h"
 #include "cluster/system/bucket.h"
-#include "cluster/system/registries.h"
-#include "cluster/system/runtime_service.h"
 #include "cluster/system/store_files.h"
 #include "cluster/up/act/flags_file.h"
 

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "cluster/checks/act/check_facts.h"
 #include "cluster/host/act/datadir.h"
-#include "cluster/system/check_facts.h"
 
 #define STORE_UNIT "pintle.service"
 #define STOP_MS 120000u

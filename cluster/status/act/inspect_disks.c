@@ -12,8 +12,8 @@
 #include "api/kube/object/json.h"
 #include "base/string_list.h"
 #include "cluster/host/act/datadir.h"
+#include "cluster/runtime/act/runtime.h"
 #include "cluster/status/act/inspect.h"
-#include "cluster/system/runtime.h"
 
 #define LOOK_MS 2u
 

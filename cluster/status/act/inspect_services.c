@@ -4,8 +4,8 @@
 #include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "base/ip.h"
+#include "cluster/checks/act/reach.h"
 #include "cluster/status/act/inspect.h"
-#include "cluster/system/reach.h"
 
 #define API_SERVICE "/api/v1/namespaces/default/services/kubernetes"
 #define BALANCERS "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer"

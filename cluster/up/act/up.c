@@ -4,6 +4,7 @@
 #include "api/tls/pki.h"
 #include "base/files.h"
 #include "base/string_list.h"
+#include "cluster/checks/act/check_facts.h"
 #include "cluster/host/act/call.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/execute.h"
@@ -12,9 +13,8 @@
 #include "cluster/host/act/supervisor.h"
 #include "cluster/keys/act/credentials.h"
 #include "cluster/members/act/join.h"
-#include "cluster/system/check_facts.h"
+#include "cluster/runtime/act/runtime_service.h"
 #include "cluster/system/install.h"
-#include "cluster/system/runtime_service.h"
 #include "cluster/up/act/flags_file.h"
 #include "cluster/up/act/health.h"
 

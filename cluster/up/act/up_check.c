@@ -13,7 +13,7 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/keys/act/set_aside.h"
 #include "cluster/record/sni_flag.h"
-#include "cluster/system/runtime.h"
+#include "cluster/runtime/act/runtime.h"
 #include "cluster/up/act/up.h"
 
 #define CHECK_MS 60000u

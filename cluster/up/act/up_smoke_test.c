@@ -1,8 +1,8 @@
 /* up_smoke_test.c - see up.h. */
+#include "cluster/checks/act/node_checks.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/service.h"
-#include "cluster/system/node_checks.h"
-#include "cluster/system/runtime.h"
+#include "cluster/runtime/act/runtime.h"
 #include "cluster/up/act/health.h"
 #include "cluster/up/act/up.h"
 

@@ -7,8 +7,8 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/execute.h"
 #include "cluster/host/act/state_files.h"
+#include "cluster/runtime/act/runtime_service.h"
 #include "cluster/system/install.h"
-#include "cluster/system/runtime_service.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static void reset_host(struct program *p, const struct host_state *state)

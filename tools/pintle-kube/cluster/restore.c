@@ -1,6 +1,6 @@
 /* restore.c - the command `restore`: this host becomes the only server, from a backup or its store. */
 #include "cluster/restore/act/restore.h"
-#include "cluster/system/runtime.h"
+#include "cluster/runtime/act/runtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>

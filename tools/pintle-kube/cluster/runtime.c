@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/system/runtime.h"
+#include "cluster/runtime/act/runtime.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static void run_runtime(struct program *p)

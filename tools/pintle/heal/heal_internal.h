@@ -1,7 +1,7 @@
 /* heal_internal.h - what the files of heal.h share.
  *
  * What        The struct, the names of its files in member/snap, and calls between the parts.
- * Callers     tools/pintle/heal*.c.
+ * Callers     heal*.c in this folder.
  * Thread      see the groups of fields.
  */
 #ifndef TOOLS_PINTLE_HEAL_HEAL_INTERNAL_H

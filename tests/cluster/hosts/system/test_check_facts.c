@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/system/check_facts.h"
+#include "cluster/checks/act/check_facts.h"
 #include "node/kubelet/host/files.h"
 
 #define V2 "sys/fs/cgroup/cgroup.controllers="
