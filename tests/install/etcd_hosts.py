@@ -51,9 +51,9 @@ def at_once(act, hosts):
         return list(pool.map(act, hosts))
 
 
-def find(pattern, what):
+def find(pattern, reason):
     if not (found := glob.glob(pattern)):
-        raise unittest.SkipTest(f"needs {what}")
+        raise unittest.SkipTest(reason)
     return found[0]
 
 
@@ -138,10 +138,13 @@ class Host(SystemdHost):
             self.disk.await_release()
 
     def put(self, source, path, owner="root:root", mode="644"):
-        """Replaces the file by a rename, as a tool that renews certificates does."""
+        """As a tool that renews certificates does, it replaces an existing file by a rename, and
+        keeps its owner and mode."""
         target = self.root / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(source, f"{target}.new")
+        if target.exists():
+            owner = mode = f"--reference={path}"
         self.sh(f"chown {owner} {path}.new; chmod {mode} {path}.new; mv {path}.new {path}")
 
     def dpkg(self, packages, action="--install"):
@@ -157,6 +160,10 @@ class Host(SystemdHost):
         else:
             self.copy_programs(PROGRAMS)
             self.sh("systemd-sysusers; systemctl daemon-reload")
+
+    def journal(self):
+        return self.run("""journalctl --output=cat |
+            grep -v -e '"level":"info"' -e '"caller":"peer/' | tail -n 20 | cut -c -500""").stdout
 
     def unit_state(self, unit):
         """Such as "enabled active" or "disabled inactive"."""
@@ -194,9 +201,10 @@ class Layout(contextlib.ExitStack):
 
     def prepare(self):
         for ca in {self.client_ca, self.peer_ca}:
-            make_certificate(self.pki / ca, f"/CN={ca}")
+            make_certificate(self.pki / ca, f"/CN={ca}", days=365)
         for user in {self.admin, self.writer}:
-            make_certificate(self.pki / user, f"/CN={user}", self.pki / self.client_ca)
+            make_certificate(self.pki / user, f"/CN={user}", self.pki / self.client_ca,
+                             days=365)
 
     def set_up(self, host):
         self.give_certificates(host)
@@ -210,7 +218,7 @@ class Layout(contextlib.ExitStack):
         pass
 
     def blank_host(self, number, name=None):
-        """A further host, with Pintle and with certificates of its own."""
+        """A further host with Pintle. give_certificates() gives it files of its own."""
         host = self.enter_context(Host(name or f"node{number}", number, self.disk)).boot()
         host.install_pintle()
         return host
@@ -220,7 +228,7 @@ class Layout(contextlib.ExitStack):
         made = make_certificate(
             self.pki / f"{stem}-{host.serial}", f"/CN={name or stem}", self.pki / ca,
             [f"subjectAltName=IP:{host.address},IP:127.0.0.1,DNS:{host.name},DNS:localhost",
-             "extendedKeyUsage=serverAuth,clientAuth"])
+             "extendedKeyUsage=serverAuth,clientAuth"], days=365)
         for ending, path in zip(("crt", "key"), paths):
             host.put(f"{made}.{ending}", path, owner, mode)
 
@@ -246,12 +254,12 @@ class Layout(contextlib.ExitStack):
         return [f"--endpoints={','.join(map(self.url, hosts or self.hosts))}",
                 *self.client_flags(user or self.admin)]
 
-    def ctl(self, *words, hosts=None):
-        """Runs pintlectl outside the hosts, as the administrator, and returns its output."""
+    def ctl(self, *words, hosts=None, user=None, input=""):
+        """Runs pintlectl outside the hosts, and returns its output."""
         done = subprocess.run(
-            [*self.beside(), f"{BINARY_DIR}/bin/pintlectl", *self.client(hosts=hosts),
+            [*self.beside(), f"{BINARY_DIR}/bin/pintlectl", *self.client(user, hosts),
              "--dial-timeout=20s", "--command-timeout=30s", *words], env=clean_environment(),
-            stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",
+            input=input, capture_output=True, text=True, errors="replace",
             timeout=3 * PATIENCE_S, check=False)
         if done.returncode != 0:
             raise Failure(f"pintlectl {' '.join(words)}: {done.stdout}{done.stderr}")
@@ -279,19 +287,19 @@ class Layout(contextlib.ExitStack):
 class Debian(Layout):
     """Debian's etcd-server as installed, and with a password. It listens only on localhost."""
 
-    size, writer, has_users = 1, "app", False
+    size, writer, users = 1, "app", ()
     own_files = "/etc/default/etcd /lib/systemd/system/etcd.service"
 
     def prepare(self):
         self.package = find(f"{ORACLES}/debian/etcd-server_*.deb",
-                            "the package etcd-server: run tools/setup-upstream")
+                            "no etcd 3.4: run tools/setup-upstream")
 
     def set_up(self, host):
         host.dpkg([self.package])
 
     def add_users(self):
         self.enable_authentication()
-        self.has_users = True
+        self.users = "root", "app"
 
     def url(self, host, port=2379):
         return f"http://localhost:{port}"
@@ -300,7 +308,7 @@ class Debian(Layout):
         return ["nsenter", f"--net={self.hosts[0].network}"]
 
     def client_flags(self, user):
-        return [f"--user={user}:{PASSWORD}"] if self.has_users else []
+        return [f"--user={user}:{PASSWORD}"] if user in self.users else []
 
     def credentials(self, host):
         """The administrator's flags for `pintle up --adopt` on that host, for a shell."""
@@ -318,7 +326,7 @@ class Kubespray(Layout):
 
     def prepare(self):
         place = os.environ.get("PINTLE_ETCDS", f"{ROOT}/build/etcds")
-        self.program = find(f"{place}/3.5/etcd", "etcd 3.5: run tests/interop/build-etcds")
+        self.program = find(f"{place}/3.5/etcd", "needs etcd 3.5: run tests/interop/build-etcds")
         super().prepare()
 
     def member_name(self, host):
@@ -413,7 +421,7 @@ class Company(TwoCas):
     own_files = "/etc/etcd /root/admin /etc/systemd/system/etcd-member.service"
 
     def prepare(self):
-        self.program = find(f"{ORACLES}/etcd-go", "etcd 3.7: run tools/setup-upstream")
+        self.program = find(f"{ORACLES}/etcd-go", "no etcd 3.7: run tools/setup-upstream")
         super().prepare()
 
     def give_certificates(self, host):
@@ -493,11 +501,12 @@ class ByHand(TwoCas):
 
 
 def write_with_kube_apiserver(cluster):
-    """Starts upstream's kube-apiserver on the cluster, and makes some objects through it."""
+    """Starts upstream's kube-apiserver on the cluster, and returns the ConfigMaps that it makes."""
     with kube_apiserver(cluster) as call:
         for number in range(10):
             call("namespaces/default/configmaps", {
                 "metadata": {"name": f"map-{number}"}, "data": {"text": "line\n" * 100 * number}})
+        return call("namespaces/default/configmaps")["items"]
 
 
 @contextlib.contextmanager

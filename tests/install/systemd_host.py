@@ -139,7 +139,9 @@ class SystemdHost(contextlib.ExitStack):
         try:
             wait_for(lambda: self.run(script).returncode == 0, script, pause_max_s=0.5)
         except Failure as failure:
-            raise Failure(f"{failure}\n{self.journal()}") from None
+            last = self.run(script)
+            raise Failure(f"{failure}\n{last.stdout[-2000:]}{last.stderr[-2000:]}"
+                          f"{self.journal()}") from None
 
     def journal(self):
         return self.run("journalctl --output=cat --lines=30").stdout

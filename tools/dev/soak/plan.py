@@ -86,7 +86,7 @@ EXTENDED: Stages = [[part] for part in [
     Part("ecosystem", 15), Part("conformance", 33), Part("e2e", 55), Part("e2e-networks", 12),
     Part("e2e-ipv6", 6), Part("e2e-cgroup-v2", 25),
 
-    Part("nghttp2", 20), Part("debian-12", 60),
+    Part("nghttp2", 20), Part("debian-12", 70),
     Part("debian-13", 40),  # its roots lack Go and upstream's kubectl, so it leaves those cases out
     Part("arm64", 40),  # it leaves out what needs Go, or a system call that qemu-user lacks
     Part("stock-hosts", 75, needs_release=True), Part("arm64-host", 10, needs_release=True),
