@@ -11,7 +11,7 @@
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/tls.h"
 
-#define STEPS " \"Close an adopted cluster\" in docs/security.md has the steps."
+#define STEPS " The steps are in docs/security.md#close-an-adopted-cluster."
 
 /* A store that began as another cluster's snapshot has that cluster's note, with which its backups
  * would count as the other's. Only the leader writes, so hosts that disagree cannot take turns. */
