@@ -121,16 +121,19 @@ def write():
         return grpc.secure_channel(url.partition("//")[2], grpc.ssl_channel_credentials(*files),
                                    options)
 
-    token = []
+    # Between calls, gRPC needs several seconds to notice that a member is back.
+    token, waits = [], "," not in flags.endpoints
     for number, channel in enumerate(itertools.cycle(map(connect, flags.endpoints.split(",")))):
         key = f"{flags.prefix}{number}"
         try:
             if flags.user and not token:
                 name, password = flags.user.split(":", 1)
                 token = [("token", etcdrpc.AuthStub(channel).Authenticate(
-                    etcdrpc.AuthenticateRequest(name=name, password=password), 10).token)]
+                    etcdrpc.AuthenticateRequest(name=name, password=password), 10,
+                    wait_for_ready=waits).token)]
             answer = etcdrpc.KVStub(channel).Put(
-                etcdrpc.PutRequest(key=key.encode(), value=key.encode()), 2, metadata=token)
+                etcdrpc.PutRequest(key=key.encode(), value=key.encode()), 2, metadata=token,
+                wait_for_ready=waits)
             print(json.dumps([key, answer.header.revision, time.monotonic()]), flush=True)
         except grpc.RpcError as error:
             print(key, error.code(), error.details(), flush=True)
