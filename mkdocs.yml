@@ -69,6 +69,7 @@ nav:
       - Metrics: reference/metrics.md
       - The store:
           - Compatibility with etcd: reference/compatibility.md
+          - Edge cases and promises: reference/etcd-differences.md
           - Configuration: reference/configuration.md
           - TLS: reference/tls.md
           - Limits: reference/limits.md
@@ -77,8 +78,10 @@ nav:
           - Backup files: reference/backup-reference.md
           - Backups in a bucket: reference/offsite.md
           - Bucket settings: reference/buckets.md
+          - Uploads and objects: reference/backups.md
           - Disks: reference/disks.md
           - Gray failures: reference/gray-failures.md
+          - Rules of repairs: reference/repairs.md
       - Kubernetes:
           - Missing features: reference/kubernetes/README.md
           - up: reference/kubernetes/up.md
@@ -115,10 +118,7 @@ nav:
           - Log format: internals/wal-format.md
           - Peer protocol: internals/peer-protocol.md
           - Answers without a round: internals/shortcuts.md
-          - Repairs: internals/repairs.md
-          - Backups: internals/backups.md
           - Memory budgets: internals/budgets.md
-          - Differences from etcd: internals/etcd-differences.md
           - Promises: internals/promises.md
       - Kubernetes:
           - Architecture: kubernetes/architecture.md

@@ -3,7 +3,7 @@
  * What        The rules of Go's x509.Certificate.VerifyHostname. The chain is not looked at.
  * Callers     every TLS client through expect.h; listeners, for allowed host names and for SNI.
  * Thread      any.
- * Manual      docs/internals/etcd-differences.md
+ * Manual      docs/reference/etcd-differences.md
  */
 #ifndef API_TLS_NAME_H
 #define API_TLS_NAME_H

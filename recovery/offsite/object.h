@@ -7,7 +7,7 @@
  * Thread      any.
  * Invariants  A name includes the checksum of its content, so an upload never replaces an object by
  *             a different one.
- * Format      docs/internals/backups.md#objects
+ * Format      docs/reference/backups.md#objects
  */
 #ifndef RECOVERY_OFFSITE_OBJECT_H
 #define RECOVERY_OFFSITE_OBJECT_H

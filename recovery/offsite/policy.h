@@ -4,7 +4,7 @@
  *             in a listing. They remove only what the policies of all members allow.
  * Callers     recovery/offsite.
  * Thread      any: the functions are pure.
- * Format      docs/internals/backups.md#objects
+ * Format      docs/reference/backups.md#objects
  */
 #ifndef RECOVERY_OFFSITE_POLICY_H
 #define RECOVERY_OFFSITE_POLICY_H
