@@ -67,6 +67,7 @@ nav:
           - pintle-kube: reference/flags/pintle-kube.md
           - pintle-bench: reference/flags/pintle-bench.md
       - Metrics: reference/metrics.md
+      - Protocol limits and memory budgets: reference/kubernetes/budgets.md
       - The store:
           - Compatibility with etcd: reference/compatibility.md
           - Edge cases and promises: reference/etcd-differences.md
@@ -118,7 +119,6 @@ nav:
           - Log format: internals/wal-format.md
           - Peer protocol: internals/peer-protocol.md
           - Answers without a round: internals/shortcuts.md
-          - Memory budgets: internals/budgets.md
           - Promises: internals/promises.md
       - Kubernetes:
           - Architecture: kubernetes/architecture.md
