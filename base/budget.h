@@ -2,7 +2,7 @@
  *
  * What        A share of the limit, between a floor and the budget's value without a limit.
  * Callers     whatever holds more bytes under load.   Thread  any; it is pure.
- * Source      docs/decisions/0103-container-limits.md
+ * Source      raft/README.md, "In a container"
  */
 #ifndef BASE_BUDGET_H
 #define BASE_BUDGET_H

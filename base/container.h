@@ -5,7 +5,7 @@
  *             Each call reads the files, so callers ask when they start.
  * Callers     programs and shells. A core gets the result through its configuration.
  * Thread      any.
- * Source      docs/decisions/0103-container-limits.md
+ * Source      raft/README.md, "In a container"
  */
 #ifndef BASE_CONTAINER_H
 #define BASE_CONTAINER_H

@@ -2,7 +2,7 @@
  *
  * What        One for each core but one, which is left to the log and to applying writes.
  * Callers     the store and the API server, at their start.   Thread  any; it is pure.
- * Source      docs/decisions/0103-container-limits.md
+ * Source      raft/README.md, "In a container"
  */
 #ifndef BASE_LOOP_COUNT_H
 #define BASE_LOOP_COUNT_H

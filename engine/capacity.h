@@ -21,7 +21,7 @@ struct lmdb_limits {
      * cannot outgrow. Otherwise 0. */
     int64_t reduced_map_bytes;
     /* The loaded LMDB is older than 0.9.30 and the file's pages are above 4 KiB, so a page split
-     * can fail (docs/decisions/0001-lmdb.md). */
+     * can fail (engine/README.md, "Page splits that fail"). */
     bool has_faulty_split;
 };
 struct lmdb_limits engine_lmdb_limits(const struct engine *e);

@@ -8,7 +8,7 @@
  * Callers     api/etcd, api/store, raft/member; engine/watch*.c.
  * Thread      any, unless marked. One thread at a time uses a list or a range.
  * Invariants  Whether a record is cold decides which thread reads it, and never changes a result.
- * Source      docs/decisions/0056-cold-reads.md
+ * Source      engine/README.md, "Cold reads"
  */
 #ifndef ENGINE_COLD_H
 #define ENGINE_COLD_H

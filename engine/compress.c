@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-/* docs/decisions/0143-compression.md compares the levels. */
+/* engine/README.md compares the levels, in "Levels and alternatives". */
 #define LEVEL 1
 /* For each large value, zstd first copies the dictionary's hash table, so that table is small. */
 #define HASH_LOG 14

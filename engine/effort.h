@@ -10,7 +10,7 @@
  * Invariants  Effort is counted, not timed, so a seed of the simulator repeats every pause.
  *             Code that spends effort must hold no lock, because it may pause there. Only a job on
  *             a worker may pause with a read transaction open.
- * Source      docs/decisions/0121-large-requests.md
+ * Source      engine/README.md, "Large requests"
  */
 #ifndef ENGINE_EFFORT_H
 #define ENGINE_EFFORT_H

@@ -22,7 +22,7 @@
  *             The head for commit N is written just before that commit. A kill in between leaves
  *             the store at N - 1, and a power cut can also undo that one (backend.h). This is why
  *             the file keeps the heads of three consecutive commits.
- * Source      docs/decisions/0142-saved-index.md
+ * Source      engine/README.md, "The saved index"
  */
 #ifndef ENGINE_SAVED_INDEX_H
 #define ENGINE_SAVED_INDEX_H

@@ -5,7 +5,7 @@
  * Thread      the call's loop.
  * Invariants  A lease whose answer is late does not hold up the renewal of another, and holds back
  *             that one's answer for less than a second.
- * Source      docs/decisions/0048-lease-promises.md
+ * Source      raft/README.md, "Many leases on one stream"
  */
 #ifndef API_ETCD_LEASE_KEEPALIVE_H
 #define API_ETCD_LEASE_KEEPALIVE_H

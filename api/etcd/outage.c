@@ -2,7 +2,7 @@
  *
  * A client that retries refused calls at another endpoint loses nothing by a refusal, so it is
  * refused at once. Other clients would fail where etcd lets them wait, so they wait until the
- * outage has lasted long. See docs/decisions/0102-refusals.md. */
+ * outage has lasted long. See raft/README.md, "Refusals". */
 #include "api/etcd/internal.h"
 #include "base/hash.h"
 

@@ -3,7 +3,7 @@
  * What        Before 3.2, OpenSSL searches all its decoders for each certificate that it receives,
  *             and takes shared locks thousands of times for that. Fewer decoders shorten the search.
  * Callers     context.c, for listeners.   Thread  any.
- * Source      docs/decisions/0103-container-limits.md
+ * Source      raft/README.md, "In a container"
  */
 #ifndef API_TLS_LEAN_LIBRARY_H
 #define API_TLS_LEAN_LIBRARY_H

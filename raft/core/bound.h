@@ -8,7 +8,7 @@
  *             those that its log already has. It compares their data, which must be unique.
  * Callers     raft/member proposes; raft_receive passes on the bound proposals that arrive.
  * Thread      the one that owns the struct raft.
- * Source      docs/decisions/0031-writes-in-flight.md
+ * Source      raft/README.md, "Repeating a proposal"
  */
 #ifndef RAFT_CORE_BOUND_H
 #define RAFT_CORE_BOUND_H

@@ -11,7 +11,7 @@
  *             exactly once, because the files also hold entries that a later leader replaced. It
  *             never sends the first entry of the first leader, because after a forced start that
  *             entry names the old lineage (history.h).
- * Source      docs/decisions/0057-catching-up.md
+ * Source      raft/README.md, "Catching up"
  */
 #ifndef RAFT_MEMBER_CATCH_UP_H
 #define RAFT_MEMBER_CATCH_UP_H

@@ -11,7 +11,7 @@
  *             they are.
  * Callers     raft/member.
  * Thread      the member loop, unless marked. All functions are pure.
- * Source      docs/decisions/0090-idle-writes.md, 0116-store-tail.md
+ * Source      engine/README.md, "When the store commits"
  */
 #ifndef RAFT_MEMBER_COMMIT_PACE_H
 #define RAFT_MEMBER_COMMIT_PACE_H

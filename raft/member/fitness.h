@@ -6,7 +6,7 @@
  *             or commits.
  * Callers     health_follow.c calls the functions; api reads the cause from member_status.
  * Thread      any.
- * Source      docs/decisions/0049-health-is-progress.md
+ * Source      raft/README.md, "Health"
  */
 #ifndef RAFT_MEMBER_FITNESS_H
 #define RAFT_MEMBER_FITNESS_H

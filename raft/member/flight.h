@@ -11,7 +11,7 @@
  *             later ones.
  *             A bound proposal keeps its bytes, and so can be repeated, only while this member has
  *             seen every entry since it was proposed. A snapshot could contain it unseen.
- * Source      docs/decisions/0031-writes-in-flight.md
+ * Source      raft/README.md, "Repeating a proposal"
  */
 #ifndef RAFT_MEMBER_FLIGHT_H
 #define RAFT_MEMBER_FLIGHT_H

@@ -10,7 +10,7 @@
  * Invariants  A log with one of these entries never returns to the old cluster, whose leader may
  *             have other entries of the same index and term. So the next start finishes an
  *             interrupted forced start, with or without the flag.
- * Source      docs/decisions/0047-forced-starts.md
+ * Source      raft/README.md, "Forced starts"
  */
 #ifndef RAFT_MEMBER_FORCE_H
 #define RAFT_MEMBER_FORCE_H

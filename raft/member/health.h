@@ -17,7 +17,7 @@
  *             reports nothing, such as etcd, counts as healthy.
  *             Times here are on the health clock, which skips pauses of the process, so that a
  *             pause does not look like a slow disk or a silent peer.
- * Source      docs/decisions/0049-health-is-progress.md
+ * Source      raft/README.md, "Health"
  */
 #ifndef RAFT_MEMBER_HEALTH_H
 #define RAFT_MEMBER_HEALTH_H

@@ -12,7 +12,7 @@
  * Invariants  Only a forced start (force.h) changes a name that is known. The store commits the
  *             name no later than the first elected entry, and the name is then copied to the file
  *             HISTORY beside the log.
- * Source      docs/decisions/0030-history-names.md
+ * Source      raft/README.md, "Lineages"
  */
 #ifndef RAFT_MEMBER_HISTORY_H
 #define RAFT_MEMBER_HISTORY_H

@@ -7,7 +7,7 @@
  * Thread      any.
  * Invariants  A verdict leads only to a transfer of leadership or to stepping down, which raft
  *             allows at any time. Wrong inputs can therefore cost an election, but never safety.
- * Source      docs/decisions/0049-health-is-progress.md, 0055-promotion-and-priority.md
+ * Source      raft/README.md, "Health" and "Priorities"
  */
 #ifndef RAFT_MEMBER_LEAD_H
 #define RAFT_MEMBER_LEAD_H

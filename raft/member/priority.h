@@ -7,7 +7,7 @@
  * Thread      the member loop.
  * Invariants  All of it is in memory, so a restart forgets it. Times are on the health clock
  *             (health.h).
- * Source      docs/decisions/0055-promotion-and-priority.md
+ * Source      raft/README.md, "Priorities"
  */
 #ifndef RAFT_MEMBER_PRIORITY_H
 #define RAFT_MEMBER_PRIORITY_H

@@ -6,7 +6,7 @@
  * Thread      the member loop; the functions that take no member, any.
  * Invariants  A learner without the mark is never promoted here. The promotion is the entry that
  *             MemberPromote makes, and passes the same checks.
- * Source      docs/decisions/0055-promotion-and-priority.md
+ * Source      raft/README.md, "Promoting learners"
  */
 #ifndef RAFT_MEMBER_PROMOTION_H
 #define RAFT_MEMBER_PROMOTION_H

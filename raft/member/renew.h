@@ -11,7 +11,7 @@
  *             successor's extra election timeout covers it.
  *             Second, every checkpoint of the lease in the log has been cleared by a committed
  *             entry, so that a successor does not use an older, shorter time.
- * Source      docs/decisions/0048-lease-promises.md
+ * Source      raft/README.md, "Leases"
  */
 #ifndef RAFT_MEMBER_RENEW_H
 #define RAFT_MEMBER_RENEW_H

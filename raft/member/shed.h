@@ -13,7 +13,7 @@
  * Thread      the member loop, except for `repeats`.
  * Invariants  A proposal that is held, refused or canceled can never commit: raft has not taken it,
  *             or it is known to be lost. So a client that repeats it does not apply it twice.
- * Source      docs/decisions/0102-refusals.md
+ * Source      raft/README.md, "Refusals"
  */
 #ifndef RAFT_MEMBER_SHED_H
 #define RAFT_MEMBER_SHED_H

@@ -1,4 +1,4 @@
-"""Compiles LMDB, unchanged, from Debian 13's source package (docs/decisions/0001-lmdb.md)."""
+"""Compiles LMDB, unchanged, from Debian 13's source package (engine/README.md, "LMDB")."""
 import shutil
 from collections.abc import Sequence
 from pathlib import Path

@@ -5,7 +5,7 @@
  *             this member out of a healthy cluster at each reboot.
  * Callers     tools/pintle/run.c.
  * Thread      main.
- * Source      docs/decisions/0047-forced-starts.md
+ * Source      tools/pintle/heal/README.md, "A forgotten --force-new-cluster"
  */
 #ifndef TOOLS_PINTLE_HEAL_FORCE_FLAG_H
 #define TOOLS_PINTLE_HEAL_FORCE_FLAG_H

@@ -7,7 +7,7 @@
  *             heal_compare.c compares digests (hashes of the data) with the peers, and
  *             heal_resync.c fetches the records that differ. heal_peer.c carries the requests of
  *             both. heal_keep.c keeps the stores that are replaced. See
- *             docs/decisions/0014-store-healing.md.
+ *             tools/pintle/heal/README.md.
  * Callers     tools/pintle/serve.c, in the order of the functions below.
  * Thread      main, which is the first loop. Scrub and comparison have a thread each.
  */

@@ -2,7 +2,7 @@
  *
  * What        The process executes its own program again, with the same process id, arguments
  *             and environment. The new image waits before it opens any data: the wait doubles
- *             with each restart in a row. See docs/decisions/0015-restart-in-place.md.
+ *             with each restart in a row. See tools/pintle/heal/README.md.
  * Callers     tools/pintle, also inside `pintle-kube server`.
  * Thread      restart_in_place: any. The others: main, before the server's threads start.
  */
