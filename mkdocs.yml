@@ -70,7 +70,7 @@ nav:
       - Protocol limits and memory budgets: reference/kubernetes/budgets.md
       - The store:
           - Compatibility with etcd: reference/compatibility.md
-          - Edge cases and promises: reference/etcd-differences.md
+          - Guarantees and edge cases: reference/etcd-differences.md
           - Configuration: reference/configuration.md
           - TLS: reference/tls.md
           - Limits: reference/limits.md
@@ -109,8 +109,6 @@ nav:
       - Testing: internals/testing.md
       - Making a release: internals/releases.md
       - Tested platforms: internals/platforms.md
-      - Changes in behaviour: internals/changes.md
-      - Profiles: profiles.md
       - Decisions: decisions/README.md
       - The store:
           - Architecture: architecture.md
@@ -119,7 +117,6 @@ nav:
           - Log format: internals/wal-format.md
           - Peer protocol: internals/peer-protocol.md
           - Answers without a round: internals/shortcuts.md
-          - Promises: internals/promises.md
       - Kubernetes:
           - Architecture: kubernetes/architecture.md
           - API server: internals/kubernetes/api-server.md

@@ -1,7 +1,4 @@
-"""Every relative link of a Markdown page leads to a file, and its anchor to a heading.
-
-Every test that docs/internals/promises.md names exists.
-"""
+"""Every relative link of a Markdown page leads to a file, and its anchor to a heading."""
 import re
 import tempfile
 import unittest
@@ -33,32 +30,6 @@ def broken_links(page):
             yield link
         elif anchor and target.suffix == ".md" and anchor not in anchors(target):
             yield link
-
-
-def missing_tests(text):
-    """A page names a file as `DIR/FILE` below tests/, and then its tests as `NAME`."""
-    source = ""
-    for name in re.findall(r"`([^`]+)`", text):
-        if "/" in name:
-            path = ROOT / "tests" / name
-            source = path.read_text("utf-8") if path.is_file() else ""
-            if not source:
-                yield name
-        elif not re.search(rf"^(    def|static void) (test_)?{re.escape(name)}\(", source, re.M):
-            yield name
-
-
-class Promises(unittest.TestCase):
-    def test_each_promise_names_tests_that_exist(self):
-        rows = re.findall(r"^\|.*\|(.*)\|$", prose(ROOT / "docs/internals/promises.md"), re.M)
-        cells = [cell for cell in rows if cell.strip() not in ("test", "---")]
-        self.assertGreater(len(cells), 40)
-        self.assertEqual([cell for cell in cells if "`" not in cell], [])
-        self.assertEqual([name for cell in cells for name in missing_tests(cell)], [])
-
-    def test_a_missing_file_or_test_is_found(self):
-        text = "`system/test_doc_links.py`: `all_links_resolve`, `all_links`; `system/none.py`"
-        self.assertEqual(list(missing_tests(text)), ["all_links", "system/none.py"])
 
 
 class Links(unittest.TestCase):
