@@ -119,8 +119,6 @@ nav:
           - Answers without a round: internals/shortcuts.md
       - Kubernetes:
           - Architecture: kubernetes/architecture.md
-          - API server: internals/kubernetes/api-server.md
-          - Controllers: internals/kubernetes/controllers.md
           - Hosts: internals/kubernetes/hosts.md
           - Kubelet: internals/kubernetes/kubelet.md
           - Network: internals/kubernetes/network.md

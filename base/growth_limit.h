@@ -2,7 +2,7 @@
  * the host.
  *
  * What        It sets RLIMIT_DATA to the process's present size plus most of the memory that is
- *             still available. See docs/decisions/0124-controllers-process.md.
+ *             still available. See controllers/README.md, "One thread in a child process".
  * Callers     the process of a server's controllers. Its parent counts against a cgroup's limit too.
  * Thread      one.
  */

@@ -2,7 +2,7 @@
  *
  * What        As bridge.h, but over a socket pair. The handler treats the calls as coming from its
  *             own process, so the process at the other end has all the rights of this one. See
- *             docs/decisions/0124-controllers-process.md.
+ *             controllers/README.md, "One thread in a child process".
  * Callers     tools/pintle-kube, between `server` and the process of its controllers.
  * Thread      each end's loop.
  * Bounds      As in bridge.h. An end that sends anything malformed counts as gone.

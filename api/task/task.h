@@ -1,7 +1,7 @@
 /* task.h - coroutines, called tasks: straight-line code that waits without blocking its event loop.
  *
  * What        A task is a function with a stack of its own. It starts an operation, suspends, and
- *             is woken by the operation's callback. See docs/decisions/0010-tasks.md.
+ *             is woken by the operation's callback. See api/kube/README.md, "Tasks".
  * Callers     api/kube runs each request and all periodic work in tasks.
  * Thread      the loop's. Only one task runs at a time, so tasks need no locks.
  * Invariants  Tasks run from a hook at the end of each iteration of the loop (a turn), never

@@ -9,7 +9,7 @@
  *             much quicker: the store's leader takes the leases from any other such server. The
  *             leases then only keep separate controller managers and schedulers out. The only member
  *             of a store writes long leases, and between two writes only reads them.
- *             See docs/decisions/0085-controllers-share-time-and-rates.md.
+ *             See controllers/README.md, "Leader election".
  * Callers     tools/pintle-kube.
  * Thread      the loop's, in a task.
  */

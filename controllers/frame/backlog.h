@@ -2,7 +2,8 @@
  *
  * What        A workload's *backlog* is its pods that wait for a node. Below BACKLOG_PODS it creates
  *             as fast as it can, which keeps the scheduler busy. From there on it shares one rate
- *             with all others in that state. See docs/decisions/0126-one-object.md.
+ *             with all others in that state.
+ *             See controllers/README.md, "One object cannot swamp the cluster".
  * Callers     the controllers whose number of pods a user states.
  * Thread      the manager's.
  */

@@ -2,7 +2,7 @@
  *
  * What        The first loop is the program's. Each further one has a thread, a task pool and a way
  *             to the store of its own, and the main task does all work there through task_visit.
- *             See docs/decisions/0088-loops.md.
+ *             See api/kube/README.md, "Several loops".
  * Callers     the commands `apiserver` and `server`, in the main task.
  * Thread      main.
  */

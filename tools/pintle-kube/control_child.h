@@ -1,7 +1,7 @@
 /* control_child.h - the server's end of its child `controllers`.
  *
  * What        It starts the child again when that ends, serves its requests, and shows its metrics.
- *             See docs/decisions/0124-controllers-process.md.
+ *             See controllers/README.md, "One thread in a child process".
  * Callers     the command `server`.
  * Thread      main, unless a function says otherwise.
  * Invariants  A child is started only after the writes of the last one have ended.

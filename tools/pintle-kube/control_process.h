@@ -2,7 +2,7 @@
  *
  * What        Controllers and scheduler share one cache and one thread, and run while the parent leads
  *             the store. The main thread only answers the parent, so it can while they hang.
- *             See docs/decisions/0124-controllers-process.md.
+ *             See controllers/README.md, "One thread in a child process".
  * Callers     main.c. No help lists it.
  * Thread      main.
  */

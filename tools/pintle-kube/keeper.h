@@ -5,7 +5,7 @@
  *
  * What        The front passes signals down and the exit status up. The keeper cleans up when the
  *             command, the server, the front or the caller ends; the front does if the keeper is
- *             killed. See docs/decisions/0110-sandbox.md.
+ *             killed. See tools/pintle-kube/README.md, "The keeper".
  * Callers     the commands `sandbox` and `envtest`.
  * Thread      main, before there is another one.
  */

@@ -1,7 +1,8 @@
 /* cache.h - the documents that all loops and clients share.
  *
  * What        The newest version of each document that was asked for, by name. A missing one is
- *             built on a worker thread, once for all who wait. See docs/decisions/0089-sharing.md.
+ *             built on a worker thread, once for all who wait.
+ *             See api/kube/README.md, "OpenAPI documents".
  * Callers     discovery.c, openapi.c.
  * Thread      any loop, in a request's task.
  */

@@ -1,7 +1,7 @@
 /* openapi_remote.h - an aggregated server's share of the OpenAPI v2 document.
  *
  * What        Cuts one group version out of that server's document, and later adds the excerpt to
- *             ours. See docs/decisions/0152-aggregated-openapi.md.
+ *             ours. See api/kube/README.md, "OpenAPI documents".
  * Callers     api/kube/aggregate makes excerpts; openapi_join.c adds them.
  * Thread      the arena's owner.
  * Invariants  An excerpt has only paths and kinds of its version, and defines all that it refers to.

@@ -2,7 +2,7 @@
  *
  * What        Requests and reads get them, and the store never does: a write leaves out a field
  *             that has its later default. So it does not matter which release wrote an object, and
- *             a server of an earlier one sees no change. See docs/decisions/0094.
+ *             a server of an earlier one sees no change. See api/kube/README.md, "Later defaults".
  * Callers     api/kube/storage; api/kube/write and admit for requests; the workload controllers.
  * Thread      any; nothing changes after later_defaults_create.
  * Invariants  Filling what was stripped gives the same bytes again.

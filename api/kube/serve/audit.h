@@ -6,7 +6,7 @@
  * Thread      each loop has the component; the policy, the file and the webhook's queue are the
  *             primary's. A thread writes the file (base/log_queue.h), so it cannot block a loop.
  *             In the blocking modes, a request's task waits for that thread before the request is
- *             carried out, and again before its reply. See docs/decisions/0108-failing-neighbours.md.
+ *             carried out, and again before its reply. See api/kube/README.md, "The audit log".
  */
 #ifndef API_KUBE_SERVE_AUDIT_H
 #define API_KUBE_SERVE_AUDIT_H

@@ -1,7 +1,8 @@
 /* recheck.h - long requests end with their right.
  *
  * What        Once a second, each open watch or stream with a changed dependency (request/deps.h)
- *             is authenticated and authorized again. See docs/decisions/0063-long-requests.md.
+ *             is authenticated and authorized again.
+ *             See api/kube/README.md, "Long requests end with their permission".
  * Callers     chain.c.
  * Thread      the server's loop.
  * Invariants  Only a certain refusal ends a request. After a failure of the store or of a webhook

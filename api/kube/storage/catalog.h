@@ -1,7 +1,7 @@
 /* catalog.h - which objects a selection has to read, at any recent revision.
  *
  * What        One row for each object: its key, its size and the columns that were asked for. Rows
- *             are indexed by each label and field. See docs/decisions/0086-catalogs.md.
+ *             are indexed by each label and field. See api/kube/README.md, "Catalogs".
  * Callers     catalogs.c keeps one current; pages.c reads what it finds.
  * Thread      its owner's. It has no I/O and no clock.
  * Invariants  A search may name too many objects, and never too few. An outline is an exact match.

@@ -1,7 +1,7 @@
 /* catalogs.h - the catalogs of a server: built for costly selections, and dropped when unused.
  *
  * What        A catalog (catalog.h) covers one namespace of a resource, or all of them. It is loaded
- *             by a scan, and then follows the feed. See docs/decisions/0086-catalogs.md.
+ *             by a scan, and then follows the feed. See api/kube/README.md, "Catalogs".
  * Callers     pages.c.
  * Thread      any loop of the server. A catalog belongs to the loop that first needed it, and the
  *             searches of other loops visit that one.

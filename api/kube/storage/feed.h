@@ -2,7 +2,7 @@
  *
  * What        Readers that are up to date share one watch of the store. A reader that starts in
  *             the past or falls behind catches up from the server's journal, and from the store's
- *             history where the journal lacks something. See docs/decisions/0087-watches.md.
+ *             history where the journal lacks something. See api/kube/README.md, "Watches".
  * Callers     views, catalogues and API watches.
  * Thread      the server's loop. Nothing here suspends.
  * Invariants  A reader gets each change once and in order. A value is decrypted or converted only

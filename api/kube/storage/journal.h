@@ -2,7 +2,7 @@
  *
  * What        For each watched resource: the keys of all changes in some spans of revisions, and
  *             the rows and frames that were made of them. It holds no stored values. Whatever
- *             is missing is read from the store again. See docs/decisions/0087-watches.md.
+ *             is missing is read from the store again. See api/kube/README.md, "Watches".
  * Callers     the feeds of all loops.
  * Thread      any. One lock guards all journals, and no callback runs under it.
  * Invariants  Within a span no change is missing. The oldest entries and frames of the whole

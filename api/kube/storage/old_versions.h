@@ -5,7 +5,7 @@
  *             can read. A version that is neither served nor listed is never decoded.
  * Callers     value.c.
  * Thread      any.
- * Source      kubernetes.io, "Deprecated API Migration Guide"; docs/decisions/0094.
+ * Source      kubernetes.io, "Deprecated API Migration Guide"; api/kube/README.md, "Old versions".
  */
 #ifndef API_KUBE_STORAGE_OLD_VERSIONS_H
 #define API_KUBE_STORAGE_OLD_VERSIONS_H

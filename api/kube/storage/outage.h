@@ -1,7 +1,8 @@
 /* outage.h - what watches are told while the store, a conversion webhook or a KMS plugin fails.
  *
  * What        Many clients exit at an error event other than 410. So an error that may pass ends a
- *             watch without one, and the client resumes. See docs/decisions/0108-failing-neighbours.md.
+ *             watch without one, and the client resumes.
+ *             See api/kube/README.md, "Watches during an outage".
  * Callers     the feed, which has one for its resource; read/watch.c.
  * Thread      the owner's. It reads no clock.
  */

@@ -3,7 +3,7 @@
  * What        Each further store has a kube_storage of its own, with its own revisions, leases,
  *             feeds, journals and catalogs. The main one leads to them, and every function of this
  *             folder that is given a resource turns to the right one by itself.
- *             See docs/decisions/0097-migration-signer-stores.md.
+ *             See api/kube/README.md, "Separate and further stores".
  * Callers     tools/pintle-kube parses; api/kube/serve adds the stores; code that handles a revision
  *             or a store without naming a resource.
  * Thread      the server's loop. The stores are added before the first task runs.

@@ -2,7 +2,7 @@
  *
  * What        Work that grows with the data calls slots_pace between its pieces. A task's first
  *             small piece is free. For more it needs one of its loop's few work slots.
- *             See docs/decisions/0084-work-slots.md.
+ *             See api/kube/README.md, "Work slots".
  *             slot_queue.h decides; this is its shell.
  * Callers     storage_scan, for every scan; other loops over many objects or bytes. api/kube/serve
  *             says whom a task works for.

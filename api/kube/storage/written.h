@@ -2,7 +2,7 @@
  *
  * What        The loops share one revision for each resource. A write raises it before it is
  *             answered, and so does a view that applies a change. A loop uses a view only once that
- *             has reached the revision. See docs/decisions/0088-loops.md.
+ *             has reached the revision. See api/kube/README.md, "Several loops".
  * Callers     commit.c and view.c; api/kube/serve for each request; whoever keeps one copy of a
  *             resource for all loops.
  * Thread      any loop, with its own storage. Only storage_await_written suspends.

@@ -1,4 +1,4 @@
-"""The promise of docs/decisions/0110-sandbox.md, for a user without root."""
+"""The promise of tools/pintle-kube/README.md, "The sandbox", for a user without root."""
 import concurrent.futures
 import http.client
 import os

@@ -1,4 +1,4 @@
-"""Link-time and profile-guided optimization (docs/decisions/0035-cost-at-scale.md).
+"""Link-time and profile-guided optimization (docs/internals/releases.md, "Optimized builds").
 
 Programs with counters are built in build/training, and run under bench/train. Their profile serves
 every optimized build, also one for another processor: gcc ignores it for a function whose control
