@@ -91,6 +91,7 @@ struct failover {
     uint64_t outage_ms; /* when more than a third of the nodes was last missing; 0: never */
 };
 
+/* What the other servers have said about one node that is silent to this server. */
 struct failover_testimony {
     size_t n_servers; /* in the cluster, including the one that asks */
     size_t n_replies; /* from the other servers */

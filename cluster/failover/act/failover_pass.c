@@ -52,6 +52,7 @@ struct opinion {
     struct dict unheard;
 };
 
+/* One round of asking the other servers which nodes are silent to them too. */
 struct hearing {
     struct task *task;
     struct arena *arena;
