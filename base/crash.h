@@ -3,7 +3,7 @@
  * What        A fault, a failed assertion or SIGQUIT writes a report to standard error: the signal,
  *             the release, the build id, and the thread's work and frames. A signal from another
  *             process shows all threads and paused tasks. The process then ends by that signal.
- *             See docs/decisions/0122-crash-reports.md.
+ *             See base/README.md, "Crash reports".
  * Callers     each program's main; the code that knows a thread's work.
  * Thread      crash_install: main, before other threads start. The others: any.
  * Invariants  A report has no keys, values or credentials. Writing it uses neither the heap nor

@@ -4,7 +4,7 @@
  *             A caller waits for its line only within a small budget. With a working output, the
  *             line is therefore out when the call returns, and survives a kill. A full queue drops
  *             its oldest lines, and the writer reports their number where they are missing.
- *             See docs/decisions/0046-log-writer.md.
+ *             See base/README.md, "The log".
  * Callers     base/log.c; the audit log; code that ends or replaces the process without exit().
  * Thread      any. The child of a fork has no writers, and writes by itself.
  */

@@ -1,7 +1,7 @@
 /* pulse_page.h - a page of shared memory in which a child process sends heartbeats to its parent.
  *
  * What        A sealed memory file, which the child finds as PULSE_PAGE_FD, also after an exec.
- *             See docs/decisions/0123-parents-notice.md.
+ *             See base/README.md, "Children that end or hang".
  * Callers     cluster/host/act/child_watch.c, and the commands that it starts.
  * Thread      any.
  * Invariants  The child may be of another release, so members are only appended. It may also have

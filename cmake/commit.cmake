@@ -1,5 +1,5 @@
 # Run at each build: writes the source of pintle_commit (base/version.h) if the commit has changed,
-# and the file `version` beside it. See docs/decisions/0075-versions.md.
+# and the file `version` beside it. See docs/internals/releases.md, "Versions".
 # cmake -DSOURCE_DIR=... -DOUTPUT=... -P cmake/commit.cmake
 cmake_minimum_required(VERSION 3.25)
 

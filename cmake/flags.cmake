@@ -52,7 +52,7 @@ if(PINTLE_COVERAGE)
   include(${CMAKE_CURRENT_LIST_DIR}/coverage.cmake)
 endif()
 
-# For programs that are never released. See docs/decisions/0045-linker.md.
+# For programs that are never released. See docs/internals/platforms.md, "Compilers and linkers".
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=lld HAS_LLD)
 if(HAS_LLD AND NOT all_flags MATCHES "-flto") # lld cannot read GCC's intermediate code

@@ -1,4 +1,4 @@
-# What a build with sanitizers needs besides their flags. See docs/decisions/0101-test-tiers.md.
+# What a build with sanitizers needs besides their flags. See tests/strict/README.md.
 
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-fno-var-tracking-assignments) # a sixth of the time to compile

@@ -4,7 +4,7 @@
  *             own token. The line is written when the call ends, with its outcome.
  * Callers     the services of api/etcd, and its server.
  * Thread      the call's loop. All loops share the limits on lines, under a lock.
- * Source      docs/decisions/0145-origins.md
+ * Source      api/README.md, "Origins"
  */
 #ifndef API_ETCD_AUDIT_H
 #define API_ETCD_AUDIT_H

@@ -2,7 +2,7 @@
  *
  * What        Decides which names a lookup asks for, in which order, and of which servers. Resolver
  *             libraries differ in this from each other and from etcd, so it is not left to c-ares.
- *             See docs/decisions/0016-name-resolution.md.
+ *             See api/README.md, "Names".
  * Callers     api/srv.
  * Thread      any. Only resolv_conf_load touches the system.
  * Source      resolv.conf(5), hosts(5) and the package net of Go.

@@ -2,7 +2,7 @@
  *
  * What        A lookup reads /etc/hosts and asks the name servers of /etc/resolv.conf. It uses no
  *             thread, so a silent name server delays nothing else, and it can be cancelled.
- *             See docs/decisions/0016-name-resolution.md.
+ *             See api/README.md, "Names".
  * Callers     api/http, api/fetch, api/peer, api/client, api/proxy, tools.
  * Thread      the loop's. The functions that wait: any.
  * Invariants  A callback runs once, in a later turn of the loop, unless the lookup is cancelled.

@@ -2,7 +2,7 @@
  *
  * What        Tries every certificate with the issuer's name, trusted ones first, until a path is
  *             valid. Key identifiers only order the candidates. Any trusted certificate ends a
- *             path, regardless of its issuer. See docs/decisions/0127-certificate-paths.md.
+ *             path, regardless of its issuer. See api/README.md, "Certificates".
  * Callers     chain.c.
  * Thread      the owner of the context.
  * Invariants  OpenSSL's error queue is left as it was.

@@ -1,7 +1,7 @@
 /* exits.h - exit records: how a process of a host last ended, and whether it keeps crashing.
  *
  * What        The parent keeps the record, because a child that is killed can write nothing. See
- *             docs/decisions/0123-parents-notice.md.
+ *             base/README.md, "Children that end or hang".
  * Callers     cluster/host/act writes the records. `status` and the node report them.
  * Thread      the arena's owner.
  */

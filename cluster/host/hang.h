@@ -3,7 +3,7 @@
  * What        The child's event loop writes a heartbeat into shared memory. While a beat is
  *             overdue, the watchdog adds up the time in which that loop could have run. Time spent
  *             waiting for a disk or a CPU does not count. See
- *             docs/decisions/0123-parents-notice.md.
+ *             base/README.md, "Children that end or hang".
  * Callers     cluster/host/act/child_watch.c.
  * Thread      any.
  */

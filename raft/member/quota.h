@@ -4,7 +4,7 @@
  *             --quota-alarm-clears a member withdraws the alarm that it raised itself, once its
  *             store has stayed below QUOTA_ROOM_PERCENT of the quota for QUOTA_CALM_MS.
  *             While the cluster has a member of etcd, whose file is smaller for the same data,
- *             the quota is extended (docs/decisions/0129-quota-in-migrations.md).
+ *             the quota is extended (recovery/README.md, "The quota").
  * Callers     loop.c, rewrite.c, recover.c, duties_version.c.
  * Thread      the member loop; the rules are pure.
  * Invariants  Only the member's own alarm is withdrawn (engine/own_alarm.h).

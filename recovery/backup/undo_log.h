@@ -4,7 +4,7 @@
  *             be undone, but without the promise of --snapshot-archive-log. The backup's label
  *             (label.h) then has no `has_log`. That marks the log as expendable when the disk is
  *             short, and also the snapshot if it is outside the schedule. See
- *             docs/decisions/0114-what-undo-needs.md.
+ *             recovery/backup/README.md, "The undo log".
  * Callers     the backup thread.
  * Thread      any: the functions are pure.
  */

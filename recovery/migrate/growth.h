@@ -4,7 +4,7 @@
  *             file than in etcd.
  * Callers     import.c, tools/pintle/preflight.
  * Thread      any.
- * Source      docs/decisions/0128-preflight.md
+ * Source      recovery/README.md, "The quota"
  */
 #ifndef RECOVERY_MIGRATE_GROWTH_H
 #define RECOVERY_MIGRATE_GROWTH_H

@@ -1,4 +1,4 @@
-/* expiry.c - see expiry.h. docs/decisions/0104-backups-by-listing.md has the reason for each rule. */
+/* expiry.c - see expiry.h. The reason for each rule is in recovery/README.md. */
 #include "recovery/offsite/expiry.h"
 
 #include <stdlib.h>

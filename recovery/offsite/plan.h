@@ -9,7 +9,7 @@
  *             all pieces, and must precede any removal.
  * Callers     the uploader.
  * Thread      any: plan_make is pure.
- * Decision    docs/decisions/0104-backups-by-listing.md
+ * Design      recovery/README.md, "Backups in a bucket"
  */
 #ifndef RECOVERY_OFFSITE_PLAN_H
 #define RECOVERY_OFFSITE_PLAN_H

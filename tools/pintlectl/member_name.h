@@ -2,7 +2,8 @@
  *
  * What        If a word is one member's id and another's name, the id wins. A word that a script
  *             may have meant as an id is never taken for a name: the empty word, a decimal number,
- *             or more than eight hexadecimal digits. See docs/decisions/0147-choosing-a-member.md.
+ *             or more than eight hexadecimal digits.
+ *             See tools/pintlectl/README.md, "Names of members".
  * Callers     ctl.c.
  * Thread      any. Pure.
  */

@@ -1,6 +1,6 @@
 /* retry.h - the retry policy: which member a call goes to, and when it is sent again.
  *
- * What        All commands share these rules. See docs/decisions/0147-choosing-a-member.md.
+ * What        All commands share these rules. See tools/pintlectl/README.md, "Choosing a member".
  * Callers     conn.c and dialer.c.
  * Thread      any. Pure.
  * Invariants  A call that is not repeatable is sent again only if it has certainly had no effect.

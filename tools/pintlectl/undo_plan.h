@@ -7,7 +7,7 @@
  * Thread      one.
  * Invariants  A key that has changed since the mistake is never written. So a repeated run skips
  *             the keys that an earlier run has restored, even if somebody has deleted them again.
- * Design      docs/decisions/0112-undo.md
+ * Design      recovery/README.md, "Undo"
  */
 #ifndef TOOLS_PINTLECTL_UNDO_PLAN_H
 #define TOOLS_PINTLECTL_UNDO_PLAN_H

@@ -1,7 +1,7 @@
 /* regex.h - regular expressions in the syntax of Go.
  *
  * What        Searches in time linear in the text, with Go's results and error messages.
- *             See docs/decisions/0021-regular-expressions.md.
+ *             See docs/internals/libraries.md, "Regular expressions".
  * Callers     schemas of custom resources, CEL, CORS, the DNS plugins, image names.
  * Thread      any; a compiled pattern is read only.
  */

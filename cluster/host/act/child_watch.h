@@ -2,7 +2,7 @@
  *
  * What        It gives each child a page of shared memory for its heartbeat (base/pulse_page.h),
  *             aborts a child that hangs, and records how each one has ended. The caller reaps the
- *             children, and starts the next. See docs/decisions/0123-parents-notice.md.
+ *             children, and starts the next. See base/README.md, "Children that end or hang".
  * Callers     the supervisor, the node and the server, for their children.
  * Thread      the loop's.
  * Invariants  The watch sends signals to the child's pid, which may be reused once the child is

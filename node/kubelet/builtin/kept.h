@@ -2,7 +2,7 @@
  *
  * What        DIRECTORY/NAME ◄──► DIRECTORY/.deleted/TIME_NAMESPACE_NAME ──► *_erasing ──► nothing
  *             TIME is by a clock in that folder, which advances only while the node runs.
- *             See docs/decisions/0114-what-undo-needs.md.
+ *             See recovery/README.md, "What Kubernetes keeps for an undo".
  * Callers     this folder, and the command `node` at a reset.
  * Thread      any but the loop's, since the calls block. A sweep may run beside the other calls.
  * Invariants  Each move is one rename, so under its first two names a folder is whole.

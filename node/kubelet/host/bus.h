@@ -1,7 +1,7 @@
 /* bus.h - one connection of sd-bus, served by the task that owns it.
  *
  * What        libsystemd is loaded by the first one, so a process that needs none saves its memory:
- *             docs/decisions/0008-libraries.md. All functions in the table are in systemd 239.
+ *             docs/internals/libraries.md, "D-Bus". All functions in the table are in systemd 239.
  * Callers     logind.c and systemd.c.
  * Thread      the loop's, in one task. A function that returns an error returns NULL on success.
  */

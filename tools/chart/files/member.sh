@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts a member in its pod. docs/decisions/0109-chart.md explains seeds, the marker and the hold.
+# Starts a member in its pod. tools/chart/README.md explains seeds, the marker and the hold.
 #   member.sh start      waits until this member may run, and becomes the server
 #   member.sh recover    makes this member the only one of its cluster, if it restarts soon
 #   member.sh accept     lets the pods become ready although their values differ from the store

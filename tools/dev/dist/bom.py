@@ -1,4 +1,4 @@
-"""Writes a bill of materials in CycloneDX (docs/decisions/0155-bills-of-materials.md)."""
+"""Writes a bill of materials in CycloneDX (docs/internals/releases.md, "Bills of materials")."""
 import json
 import re
 import uuid

@@ -1,4 +1,4 @@
-"""Debian's containerd, runc and network plugins, for arm64 (docs/decisions/0111-arm64.md)."""
+"""Debian's containerd, runc and network plugins, for arm64 (docs/internals/releases.md)."""
 from pathlib import Path
 
 from dev.dist import catalog, components, debian, elf, go_programs, mirror

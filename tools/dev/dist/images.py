@@ -86,6 +86,7 @@ def write_chart(target: Path, release: str) -> None:
     major, minor, day, time = release.split(".")[:4]
     with tempfile.TemporaryDirectory() as scratch:
         copy(ROOT / "tools/chart", Path(scratch))
+        Path(scratch, "README.md").unlink()  # Helm would show these design notes as the guide
         head = Path(scratch, "Chart.yaml")
         text = re.sub(r"(?m)^(version|appVersion):.*\n", "", head.read_text("utf-8"))
         head.write_text(f'{text}version: {major}.{minor}.{day}{time}\nappVersion: "{release}"\n')

@@ -1,5 +1,5 @@
 """The libraries of Debian 13 that a release's Debian packages, and so its images, link statically:
-LMDB (engine/README.md, "LMDB") and llhttp (docs/decisions/0002-http-parsers.md).
+LMDB (engine/README.md, "LMDB") and llhttp (docs/internals/libraries.md).
 
 Each has a prefix with the files `copyright` and `debian-version`, which cmake/install.cmake reads.
 As a program, it provides them for this machine, and ends by printing a CMAKE_PREFIX_PATH.

@@ -1,7 +1,7 @@
 /* report.h - the archive for a bug report.
  *
  * What        Gathers files in memory, notes what could not be collected, and writes a new
- *             tar.gz file. Its README.txt lists both. See docs/decisions/0125-bug-reports.md.
+ *             tar.gz file. Its README.txt lists both. See tools/lib/report/README.md.
  * Callers     this folder, and the commands `report`.
  * Thread      the arena's owner.
  * Invariants  Whatever is passed to report_add and report_miss is already redacted (sieve.h), or is

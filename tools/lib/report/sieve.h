@@ -2,7 +2,7 @@
  *
  * What        Each function appends to `out` only what the list allows, and SIEVE_HIDDEN for the
  *             rest. So a new field or label stays hidden until somebody adds it to sieve_names.c.
- *             See docs/decisions/0125-bug-reports.md.
+ *             See tools/lib/report/README.md.
  * Callers     this folder, and the commands `report`.
  * Thread      any. Pure.
  */

@@ -4,7 +4,7 @@
  * Callers     tools/pintle/main.c.
  * Thread      main.
  * Invariants  It writes only to its scratch directory, and accepts no connection.
- * Manual      docs/migrate.md; docs/decisions/0128-preflight.md has the reasons.
+ * Manual      docs/migrate.md; tools/pintle/preflight/README.md has the reasons.
  */
 #ifndef TOOLS_PINTLE_PREFLIGHT_COMMAND_H
 #define TOOLS_PINTLE_PREFLIGHT_COMMAND_H

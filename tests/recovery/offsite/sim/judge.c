@@ -1,4 +1,4 @@
-/* judge.c - the promises of docs/decisions/0104-backups-by-listing.md, checked against truth.c. */
+/* judge.c - the promises for buckets in recovery/README.md, checked against truth.c. */
 #include <sys/param.h>
 
 #include "tests/recovery/offsite/sim/sim.h"
