@@ -109,6 +109,7 @@ nav:
       - Testing: internals/testing.md
       - Making a release: internals/releases.md
       - Tested platforms: internals/platforms.md
+      - Libraries: internals/libraries.md
       - Decisions: decisions/README.md
       - The store:
           - Architecture: architecture.md
