@@ -120,6 +120,3 @@ nav:
           - Answers without a round: internals/shortcuts.md
       - Kubernetes:
           - Architecture: kubernetes/architecture.md
-          - Hosts: internals/kubernetes/hosts.md
-          - Kubelet: internals/kubernetes/kubelet.md
-          - Network: internals/kubernetes/network.md

@@ -1,7 +1,7 @@
 /* clock_step.h - notices that a wall clock has been set.
  *
  * What        Compares readings of a wall clock with the monotonic clock. It has no timer: callers
- *             look when they are awake anyway. See docs/decisions/0139-clock-steps.md.
+ *             look when they are awake anyway. See cluster/README.md, "Steps of the clock".
  * Callers     the controllers' runner, and the kubelet.
  * Thread      the struct's owner.
  */

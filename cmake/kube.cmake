@@ -179,7 +179,7 @@ add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)
 
-# Each library and each relocation costs memory on every node: docs/decisions/0027-node-program.md.
+# Each library and each relocation costs memory on every node: node/README.md, "Processes".
 pintle_program(pintle-node    DIR tools/pintle-node         DEPS pintle_kube_commands)
 target_link_options(pintle-node PRIVATE LINKER:--as-needed,--gc-sections)
 include(CheckCSourceRuns)

@@ -5,8 +5,9 @@
  *
  * What        The checks are pure functions of facts that others gather. In the smoke test, the
  *             node starts a real pod sandbox, and sends probes from its network. See
- *             docs/decisions/0067-host-checks.md.
- * Callers     check_facts.c, smoke_test.c and runtime_watch.c in cluster/system gather the facts.
+ *             cluster/README.md, "Host checks".
+ * Callers     act/check_facts.c, act/smoke_test.c and cluster/runtime/act/runtime_watch.c gather
+ *             the facts.
  * Thread      the arena's owner.
  * Invariants  Zeroed facts give no finding. What the smoke test has shown to work is never reported.
  *             Without a smoke test, a check reports a fault only if it cannot be mistaken.

@@ -2,7 +2,7 @@
  * but point at another socket or lie in a file that it does not read.
  *
  * Each finding is only a warning, because another runtime on the host may really be meant. See
- * docs/decisions/0151-add-ons-and-the-runtime.md.
+ * cluster/README.md, "Add-ons that miss the runtime".
  */
 #include "api/kube/object/meta.h"
 #include "api/kube/object/words.h"

@@ -12,7 +12,7 @@
  *               failover_survey      and then failover_step for each target
  *               failover_is_agreed   with the other servers' answers, before any step but a clear
  *
- *             See docs/decisions/0083-quick-failover.md.
+ *             See cluster/README.md, "Quick failover".
  * Callers     act/failover_pass.c, cluster/system/prober.c, and the simulation.
  * Thread      one. Times are of one monotonic clock, and above 0.
  * Invariants  A silence is counted in probes that were really sent, and not in time. So a server

@@ -3,7 +3,7 @@
  * What        The server's flags, and the configuration files that they name, lead to a list of
  *             needs: paths outside the server's own folders, each with the access that it requires.
  *             If the unprivileged user cannot meet one of them, the server stays root. See
- *             docs/decisions/0073-without-root.md.
+ *             cluster/README.md, "Giving up root".
  * Callers     cluster/system.
  * Thread      the arena's owner.
  */

@@ -2,7 +2,7 @@
  *
  * What        INSTALL_LIST names each file that `up` has written, with a checksum. A systemd unit
  *             or a kubectl that does not match its checksum belongs to the administrator, and is
- *             left alone. See docs/decisions/0072-systemd.md.
+ *             left alone. See cluster/README.md, "Installation".
  * Callers     cluster/system/install.c gathers the facts and does the plan.
  * Thread      the arena's owner.
  */

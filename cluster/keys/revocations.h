@@ -10,7 +10,7 @@
  *
  *             A store cannot tell a deleted kubeconfig from one that it has never had. So two
  *             states of one history are compared, and what is gone is added to a list in the store,
- *             which travels with its backups. See docs/decisions/0058-histories.md.
+ *             which travels with its backups. See cluster/README.md, "Access does not go back".
  * Callers     the act folders, and cluster/system/store_files.c.
  * Thread      the arena's owner.
  * Invariants  Nothing here holds a secret. No result admits a subject that the newer of its inputs

@@ -10,7 +10,7 @@
  *
  *             The leader moves on when all hosts have reached a phase. The record shows the progress
  *             to nodes and commands. The key for Secrets has stages of its own (encryption.h).
- *             See docs/decisions/0062-rotation.md.
+ *             See cluster/README.md, "Rotation".
  * Callers     the act folders.
  * Thread      the arena's owner.
  * Invariants  No two hosts are more than one phase apart, unless the operator has left one behind.

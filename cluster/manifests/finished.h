@@ -2,7 +2,7 @@
  *
  * What        An applied object has no status, owner or deletionTimestamp. So work that had ended
  *             would run again, and discarded data could be bound to a claim. See
- *             docs/decisions/0149-manifests-like-kubectl.md.
+ *             cluster/README.md, "Exports".
  * Callers     objects.c.
  * Thread      the arena's owner. It makes no system call.
  */

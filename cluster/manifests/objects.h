@@ -1,7 +1,7 @@
 /* objects.h - parses manifests into objects, and sorts those into the order in which they are
  * applied.
  *
- * What        An error affects only its own file or object. See docs/decisions/0140-from-k3s.md.
+ * What        An error affects only its own file or object. See cluster/README.md, "Manifests".
  * Callers     this folder, and the command `up`.
  * Thread      the arena's owner. It makes no system call.
  */

@@ -2,7 +2,7 @@
  *
  * What        It uses server-side apply. If the server refuses that, it falls back on a create or
  *             update with the rules of client-side `kubectl apply`. See
- *             docs/decisions/0149-manifests-like-kubectl.md.
+ *             cluster/README.md, "Manifests".
  * Callers     apply.c.
  * Thread      the loop's, in a task.
  */

@@ -2,7 +2,7 @@
  *
  * What        A name belongs to one host key from the join on. Copies of a disk share that key, so
  *             the holder also names a machine, and the process that acts under the name
- *             (presence.h). See docs/decisions/0059-name-holders.md.
+ *             (presence.h). See cluster/README.md, "Names and members".
  * Callers     this folder, and the act folders.
  * Thread      the arena's owner.
  * Format      Two keys of the store, written in one transaction. The first holds the host key's

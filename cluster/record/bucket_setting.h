@@ -4,7 +4,7 @@
  * What        The record has the bucket and the public keys. A server's flags become that setting
  *             if it is the first, if it was last set on this server, or with --share-bucket. Only
  *             --share-bucket makes it *binding*. Until then, a server that has a bucket in its
- *             flags keeps that one. See docs/decisions/0044-cluster-record.md.
+ *             flags keeps that one. See cluster/README.md, "The bucket".
  * Callers     the server at its start and in its periodic pass, `up`, and a restore.
  * Thread      the arena's owner.
  * Invariants  The record has no path and no credential. A copy of a cluster has no bucket.

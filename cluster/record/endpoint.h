@@ -3,7 +3,7 @@
  * What        The endpoint is one URL, such as a load balancer's, that leads to a server whatever
  *             the servers' own addresses are. Hosts try those addresses first, then the endpoint,
  *             and then the other names in the API's certificate. See
- *             docs/decisions/0065-names-and-addresses.md.
+ *             cluster/README.md, "Finding the servers".
  * Callers     this folder, the act folders, system and `invite`.
  * Thread      the arena's owner.
  */

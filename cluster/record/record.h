@@ -3,7 +3,7 @@
  *
  * What        It is a JSON object in the store, and each host keeps a copy on disk. Workers and
  *             readers of its ConfigMap see all of it, so it holds no secret. See
- *             docs/decisions/0044-cluster-record.md.
+ *             cluster/README.md, "The record".
  * Callers     this folder, and the act folders.
  * Thread      the arena's owner.
  * Invariants  JSON fields that this release does not know are preserved (shape.h). Earlier releases

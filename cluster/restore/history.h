@@ -4,7 +4,7 @@
  *             Hosts name their history in each call, and servers of another one refuse the call. A
  *             server that is cut off cannot tell whether the others are lost, so it gives up a
  *             user's writes for a later history only if the operator has said so. See
- *             docs/decisions/0058-histories.md.
+ *             cluster/README.md, "Restores".
  * Callers     this folder, the node's cluster client, and the server's routes.
  * Thread      the arena's owner.
  * Invariants  Histories are ordered by epoch, then by id. Each is later than its ancestors, and no

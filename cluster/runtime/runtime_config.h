@@ -5,7 +5,7 @@
  *             containerd 1.6 to 2.x all read. Drop-ins are merged here and not by containerd,
  *             because before 2.1 an imported file replaces the whole table of a plugin.
  *             Configurations are trees as in toml.h.
- * Callers     cluster/system and cluster/checks.
+ * Callers     cluster/runtime/act and cluster/checks.
  * Thread      the arena's owner.
  */
 #ifndef CLUSTER_RUNTIME_RUNTIME_CONFIG_H
@@ -76,7 +76,7 @@ const char *runtime_missing_pause(struct arena *a, const char *error);
 
 /* Which container runtime a host uses. A new host gets Pintle's own containerd. One whose
  * containerd is in use for Kubernetes keeps that. The choice is made once. See
- * docs/decisions/0068-runtime.md. */
+ * cluster/README.md, "The container runtime". */
 
 enum runtime_kind {
     RUNTIME_NONE,   /* not chosen; the host runs no pods */

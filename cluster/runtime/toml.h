@@ -3,7 +3,7 @@
  * What        It understands only keys and tables. A table becomes a map, and an array of tables a
  *             list of maps. Any other value is kept as a string with its source text, so it is
  *             written back unchanged, and the program that reads the file validates it.
- * Callers     runtime_config.c, and cluster/system.
+ * Callers     runtime_config.c, and cluster/runtime/act.
  * Thread      the arena's owner.
  */
 #ifndef CLUSTER_RUNTIME_TOML_H

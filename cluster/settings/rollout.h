@@ -10,7 +10,7 @@
  *             time, a serving one first takes the *restart lock*, a field of the record, and
  *             releases it when it serves again. A server that does not come back keeps the lock,
  *             so a setting that stops one server does not stop the others.
- *             See docs/decisions/0061-shared-settings.md.
+ *             See cluster/README.md, "Shared settings".
  * Callers     cluster/settings/act/sharing.c, the diagnosis, the simulator.
  * Thread      any.
  * Invariants  Any majority of the voters has one that holds the named set, or can derive it from an

@@ -4,7 +4,7 @@
  * What        The caller fills `own`, probes the URLs of diagnose_unasked until none is left, reads
  *             the nodes from the server of diagnose_serving, and calls diagnose. A fault's fix is a
  *             list of typed steps, from which its text is made, so that the simulator can carry it
- *             out. See docs/decisions/0066-status.md.
+ *             out. See cluster/README.md, "status".
  * Callers     cluster/status/act/inspect.c, the simulator.
  * Thread      the arena's owner.
  * Invariants  A silent server may still be part of a majority. So a restore is advised only when

@@ -11,7 +11,7 @@
 #include "base/text.h"
 
 /* Returns an RSA key of 2048 bits as PEM, for certificates and tokens that programs outside the
- * cluster have to accept; see docs/decisions/0079-rsa-keys.md. Generating one takes some tenths of
+ * cluster have to accept; see cluster/README.md, "RSA keys". Generating one takes some tenths of
  * a second, so `task` suspends while a worker thread does it. If `task` is NULL the call blocks,
  * which is for callers whose loop serves nobody. */
 struct slice pki_make_rsa_key(struct arena *a, struct task *task);

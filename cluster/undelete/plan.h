@@ -8,7 +8,7 @@
  * Callers     apply.c, and the command `undelete`.
  * Thread      the arena's owner.
  * Invariants  No note has a Secret's content. Notes and names may hold any character.
- * Source      docs/decisions/0113-undelete.md
+ * Source      cluster/README.md, "Undelete"
  */
 #ifndef CLUSTER_UNDELETE_PLAN_H
 #define CLUSTER_UNDELETE_PLAN_H

@@ -6,7 +6,7 @@
  *                                           └─► a step fails ─► up_plan_undo ─► steps
  *
  * What        first_up.h decides how a host comes to belong to a cluster. This module adds the
- *             flags, the systemd service, and the rollback. See docs/decisions/0060-up.md.
+ *             flags, the systemd service, and the rollback. See cluster/README.md, "up".
  * Callers     the command `up`; cluster/up/act/up.c does the steps.
  * Thread      the arena's owner.
  * Invariants  If a host has joined and its flags do not change, `up` is never refused because of

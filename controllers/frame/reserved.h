@@ -1,7 +1,7 @@
 /* reserved.h - the addresses and ports that belong to hosts, and so to no Service or pod.
  *
  * What        The one decision for everything that translates a destination: cluster IPs, node ports,
- *             external IPs, load balancers and host ports. See docs/decisions/0077-reserved-ports.md.
+ *             external IPs, load balancers and host ports. See node/README.md, "Reserved ports".
  * Callers     cluster/system/reservations.c plans; the service proxy, the host ports and the
  *             built-in load balancer ask.
  * Thread      the arena's owner. These functions make no system call of their own.

@@ -1,7 +1,8 @@
 /* nft.h - write nftables, and learn when another program has changed them.
  *
- * What        Writing goes through the program nft (docs/decisions/0022-nftables.md). The kernel's
- *             announcements tell a listener that its table, or the host's own rules, have changed.
+ * What        Writing goes through the program nft (node/README.md, "Talking to the kernel"). The
+ *             kernel's announcements tell a listener that its table, or the host's own rules, have
+ *             changed.
  *             Rules of iptables-legacy are not in nftables, so they are never announced.
  * Callers     the service proxy, node/netpol, the pod network.
  * Thread      the loop's.

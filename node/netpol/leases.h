@@ -6,7 +6,7 @@
  *                 held ──no claim is left──► resting ──all have seen that, or time is up──► gone
  *                   ▲──────the same pod claims it again──────┘
  *
- *             See docs/decisions/0076-addresses.md.
+ *             See node/README.md, "Reusing an address".
  * Callers     the kubelet.
  * Thread      its owner's. It makes no system call.
  * Invariants  Several pods may have leases on one address. Then none of them may start on it.

@@ -2,7 +2,7 @@
  *
  * What        policies, namespaces, pods ──► model ──► ruleset ──► one nft transaction
  *             Namespaces and the pods of other nodes are watched only while a rule needs them.
- *             See docs/decisions/0041-network-policy-and-vxlan.md and 0076-addresses.md.
+ *             See node/README.md, "NetworkPolicy".
  * Callers     the pod network and the kubelet.
  * Thread      the loop's.
  * Invariants  Nothing is programmed from incomplete lists. The rules outlive the process, and a

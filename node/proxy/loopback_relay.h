@@ -3,7 +3,7 @@
  * What        The kernel cannot translate a loopback address to a pod's without route_localnet. So
  *             the proxy's rules hand such connections to one transparent socket (plan_loopback.c).
  *             The relay asks the proxy where each one has to go, connects there, and copies bytes.
- *             See docs/decisions/0154-node-ports-at-localhost.md.
+ *             See node/README.md, "Node ports at localhost".
  * Callers     the node opens the socket, and its child `pod-dns` runs the relay without root.
  * Thread      the loop's.
  * Invariants  Both peers get a reset unless both have ended their streams in order, so that nobody

@@ -1,7 +1,8 @@
 /* plan.h - from API objects to claims in the ruleset, for one address family.
  *
  * What        plan_node.c writes the fixed chains, plan_service.c those of one Service, and
- *             plan_endpoints.c chooses endpoints. docs/reference/kubernetes/pod-network.md has the layout.
+ *             plan_endpoints.c chooses endpoints. node/README.md, "The service proxy", has the
+ *             layout.
  * Callers     model.c.
  * Thread      the model's. These functions make no system call.
  * Invariants  No text of an object enters a rule unchecked.

@@ -2,7 +2,7 @@
  *
  * What        node.c runs kubelet, service proxy, DNS and pod network in one process.
  *             server_node.c runs that process for `server --node`.
- *             See docs/decisions/0025-node-process.md.
+ *             See node/README.md, "Processes".
  * Callers     main.c, server.c.
  * Thread      main.
  */

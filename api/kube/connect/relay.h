@@ -7,7 +7,7 @@
  * Lifetime    A relay is the first member of its mode's struct, in the request's arena. It holds
  *             the request until either side has left. What a client has sent through a tunnel or a
  *             WebSocket still reaches the server after that. The two directions of a tunnel end by
- *             themselves. See docs/decisions/0078-stream-ends.md.
+ *             themselves. See node/kubelet/README.md, "The end of a stream".
  */
 #ifndef API_KUBE_CONNECT_RELAY_H
 #define API_KUBE_CONNECT_RELAY_H

@@ -2,7 +2,7 @@
  *
  * What        A node keeps one *spare* connection to each server. A call takes it, and makes its
  *             TLS handshake with the kubelet inside. At the first byte the node opens the next one.
- *             See docs/decisions/0064-tunnels.md.
+ *             See node/kubelet/README.md, "Tunnels".
  * Callers     the program's route accepts them; kubelet.c uses them.
  * Thread      Each loop has a kube_tunnels, and they share the nodes. Nothing here suspends.
  * Invariants  A tunnel carries only calls to the node that opened it, and ends with its credential.

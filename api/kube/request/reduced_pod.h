@@ -3,7 +3,7 @@
  * What        A reduced pod has only the fields that a node's network reads: names, labels,
  *             addresses, ports and readiness. A host that may not read pods, but may read
  *             REDUCED_PODS, gets them in this form. See
- *             docs/decisions/0041-network-policy-and-vxlan.md.
+ *             node/README.md, "What a worker sees of other pods".
  * Callers     authorization, and render.c.
  * Thread      the arena's owner.
  */

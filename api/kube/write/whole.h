@@ -7,7 +7,7 @@
  * Callers     cluster/undelete.
  * Thread      any.
  * Invariants  The proof replaces no step: authorization, admission, validation and audit all apply.
- * Source      docs/decisions/0113-undelete.md
+ * Source      cluster/README.md, "The whole write"
  */
 #ifndef API_KUBE_WRITE_WHOLE_H
 #define API_KUBE_WRITE_WHOLE_H

@@ -1,7 +1,7 @@
 /* writes.c - notes the first write by a user after a restore. Until then the history is
  * `unwritten`, and its servers may give it up for another restore of the same file. So the flag is
  * cleared, in the store and on disk, before such a write is handled. See
- * docs/decisions/0058-histories.md. */
+ * cluster/README.md, "A user's write". */
 #include "api/kube/identity/identity.h"
 #include "api/store/local.h"
 #include "api/task/visit.h"

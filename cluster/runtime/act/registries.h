@@ -4,7 +4,7 @@
  * What        Mirrors and TLS settings become a folder of hosts.toml files, which containerd reads
  *             at each pull. It reads credentials and the proxy only when it starts. While
  *             registries.yaml has an error, a copy of the last good one is used. See
- *             docs/decisions/0069-images.md.
+ *             cluster/README.md, "Images".
  * Callers     `pintle-kube runtime`, `up`, and the node.
  * Thread      the arena's owner.
  */

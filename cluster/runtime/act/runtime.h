@@ -25,7 +25,7 @@
 #define RUNTIME_CLAIM "pintle-data-dir"
 #define RUNTIME_FILE "runtime" /* in the data directory: "own", "system" or "none" */
 /* If this file exists, the host is *light*: its containers run with crun in place of runc. See
- * docs/decisions/0115-whole-host.md. */
+ * cluster/README.md, "Light hosts". */
 #define RUNTIME_LIGHT RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/light"
 /* If it exists, pods share shims whenever containerd has a tested version. */
 #define RUNTIME_SHARED_SHIMS RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/shared-shims"

@@ -1,4 +1,4 @@
-/* runtime_light.c - provides crun for a light host. See docs/decisions/0115-whole-host.md. */
+/* runtime_light.c - provides crun for a light host. See cluster/README.md, "Light hosts". */
 #include "base/files.h"
 #include "cluster/host/act/datadir.h"
 #include "cluster/runtime/act/runtime.h"

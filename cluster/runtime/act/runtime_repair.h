@@ -1,7 +1,7 @@
 /* runtime_repair.h - repairs what a power cut leaves of containerd's state, and detects image pulls
  * that have stalled.
  *
- * What        See docs/decisions/0068-runtime.md for what each step promises.
+ * What        See cluster/README.md, "Power cuts and stalls", for what each step promises.
  * Callers     this folder, and main().
  * Thread      any; the calls block.
  */

@@ -50,7 +50,7 @@ MUST_CHECK const char *up_save_peer(struct arena *a, const struct host *host, co
 /* up_smoke_test.c: the host checks as `up` and `status` use them. Before the node starts, a
  * *survey* runs `node --check-host`, which inspects the machine with the node's real settings.
  * Afterwards, `up` asks the running node for a *round* of the checks, which includes the smoke test
- * with a test pod. See docs/decisions/0067-host-checks.md. */
+ * with a test pod. See cluster/README.md, "Host checks". */
 
 /* In up_check.c. Inspects the machine as a node with these flags would, and returns the findings.
  * Returns NULL and sets *error if the node refuses the flags. `name` is NULL on a host that has

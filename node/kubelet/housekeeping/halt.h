@@ -1,8 +1,8 @@
 /* halt.h - stop the pods for a reboot, so that they run again after it.
  *
  * What        Ordinary pods stop before the critical ones, and users of volumes before the pods that
- *             may serve them. Unlike in shutdown.h, no pod is failed for it. See the decisions
- *             0072 and 0106.
+ *             may serve them. Unlike in shutdown.h, no pod is failed for it. See
+ *             cluster/README.md, "Reboots", and node/kubelet/README.md, "Volumes".
  * Callers     the command `node`, before it stops its name server and its proxy.
  * Thread      the loop's.
  */

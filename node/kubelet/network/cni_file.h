@@ -1,7 +1,7 @@
 /* cni_file.h - the files that tell the runtime how to connect a pod.
  *
  * What        A runtime uses the first file of its CNI folder. Pintle's has the plugin ptp, and
- *             others may chain plugins behind that. See docs/decisions/0080-built-ins-hand-over.md.
+ *             others may chain plugins behind that. See node/README.md, "The CNI file".
  * Callers     the pod network, run/runtime_care.c and the host checks.
  * Thread      the arena's owner.
  */

@@ -1,6 +1,7 @@
 /* filters.h - which packet filters a host has, and what pods need of them.
  *
- * What        Pure functions over the listings of nft and iptables. See docs/decisions/0071-firewalls.md.
+ * What        Pure functions over the listings of nft and iptables. See node/README.md,
+ *             "Firewalls".
  * Callers     firewall.c.
  * Thread      the arena's owner.
  * Invariants  Pintle's chain is wanted only where a packet would otherwise meet nothing but the

@@ -1,6 +1,6 @@
 /* port_rules.h - from the pods' host ports to the rules of nftables.
  *
- * What        Pure functions. See docs/decisions/0070-netlink-and-host-ports.md.
+ * What        Pure functions. See node/README.md, "Host ports".
  * Callers     host_ports.c.
  * Thread      the arena's owner.
  * Invariants  A rule has only numbers and parsed addresses, and no text of a user's.

@@ -1,7 +1,7 @@
 /* verdict.h - what the kubelet asks of the process that probes pods, and what it learns.
  *
  * What        That process alone reads what pods answer. A pod may have taken it over, so its
- *             verdicts are foreign bytes. See docs/decisions/0153-probes-process.md.
+ *             verdicts are foreign bytes. See node/kubelet/README.md, "Probes".
  * Callers     run/handlers.c asks, cluster/system/probe_process.c carries, perform.c answers.
  * Thread      the arena's owner.
  * Format      One byte with the result, and then the message.

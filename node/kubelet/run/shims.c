@@ -3,7 +3,8 @@
  * Sandboxes with the same annotation get the same shim. containerd does not order a shim's start or
  * end with the start of another sandbox in it. So a pod enters a shim only while a sandbox runs there,
  * and the last sandbox stays until those that are entering run. Nothing is stored: after a restart,
- * new pods get new shims, and with them an upgraded program. See docs/decisions/0115-whole-host.md.
+ * new pods get new shims, and with them an upgraded program. See cluster/README.md,
+ * "Shared shims".
  */
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
  * What        Directories and mounts below ROOT/pods/UID, laid out as upstream's kubelet does.
  * Callers     the pod workers.
  * Thread      the loop's. Each volume is set up and released in a task of its own: see
- *             docs/decisions/0106-volume-tasks.md. A function that returns an error returns NULL on
+ *             node/kubelet/README.md, "Volumes". A function that returns an error returns NULL on
  *             success.
  * Invariants  Removal never enters a mount. A subPath never leads out of its volume.
  */

@@ -1,4 +1,4 @@
-"""The sockets of root's processes on a busy host: docs/decisions/0153-probes-process.md."""
+"""The sockets of root's processes on a busy host: node/kubelet/README.md, "Port 10250"."""
 import collections
 import ipaddress
 import re

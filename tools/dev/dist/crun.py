@@ -1,4 +1,4 @@
-"""Compiles crun, unchanged, from Debian 13's source package (docs/decisions/0115-whole-host.md)."""
+"""Compiles crun, unchanged, from Debian 13's source package (cluster/README.md, "Light hosts")."""
 import re
 import shlex
 import shutil

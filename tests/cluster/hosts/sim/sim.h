@@ -2,7 +2,8 @@
  *
  * What        The linker sends each call of a function that SIMULATE defines to that definition.
  *             Everything else is the product's own code. A seed runs in a process of its own, in
- *             which a real system call is a failure. See docs/decisions/0105-simulated-hosts.md.
+ *             which a real system call is a failure. See tests/cluster/hosts/README.md,
+ *             "How the system is replaced".
  * Callers     this folder.
  * Invariants  Time passes only while all tasks wait. Memory of a killed process is not freed.
  */
