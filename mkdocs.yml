@@ -67,7 +67,7 @@ nav:
           - pintle-kube: reference/flags/pintle-kube.md
           - pintle-bench: reference/flags/pintle-bench.md
       - Metrics: reference/metrics.md
-      - Protocol limits and memory budgets: reference/kubernetes/budgets.md
+      - Protocol limits and memory budgets: reference/budgets.md
       - The store:
           - Compatibility with etcd: reference/compatibility.md
           - Guarantees and edge cases: reference/etcd-differences.md
@@ -110,7 +110,6 @@ nav:
       - Making a release: internals/releases.md
       - Tested platforms: internals/platforms.md
       - Libraries: internals/libraries.md
-      - Decisions: decisions/README.md
       - The store:
           - Architecture: architecture.md
           - Threads: internals/threads.md

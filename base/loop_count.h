@@ -13,7 +13,7 @@
 struct loop_bounds {
     /* Every loop is told of every write, so more loops than this would slow writes down. */
     unsigned loops_max;
-    /* Under a memory limit, there is each loop needs this many MiB of it. */
+    /* Under a memory limit, each loop needs this many MiB of it. */
     unsigned mib_per_loop;
 };
 #define LOOPS_OF_STORE ((struct loop_bounds){32, 32})

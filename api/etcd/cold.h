@@ -3,7 +3,7 @@
  * What        A loop tries each read itself first (engine/cold.h). If the read is long, or meets a
  *             "cold" record, whose page is not in memory, a worker thread repeats it. Work that
  *             takes much memory first reserves that in the budget of calls
- *             (docs/reference/kubernetes/budgets.md).
+ *             (docs/reference/budgets.md).
  * Callers     api/etcd.
  * Thread      the call's loop; `run` on a worker.
  * Bound       one piece of work for each call.

@@ -7,7 +7,7 @@
  *             Connections that do make progress are closed only above a higher ceiling.
  * Callers     conn.c, h2.c, api/grpc.
  * Thread      the hub's loop.
- * Source      docs/reference/kubernetes/budgets.md
+ * Source      docs/reference/budgets.md
  */
 #ifndef API_HTTP_BUDGET_H
 #define API_HTTP_BUDGET_H

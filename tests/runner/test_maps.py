@@ -16,7 +16,7 @@ def is_source(path):
 class Maps(unittest.TestCase):
 
     def test_each_entry_has_one_row(self):
-        for folder in ROOT / "tests", ROOT / "bench", ROOT / "docs/decisions":
+        for folder in ROOT / "tests", ROOT / "bench":
             with self.subTest(f"{folder}/README.md"):
                 cells = re.findall(r"(?m)^\|(.*?)\|", (folder / "README.md").read_text("utf-8"))
                 named = [path.name for pattern in re.findall(r"[`(](\S+?)[`)]", " ".join(cells))

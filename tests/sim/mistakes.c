@@ -1,6 +1,6 @@
 /* mistakes.c - the table of mistakes; see mistakes.h.
  *
- * One mistake is left out, because no member can detect it (decision 0013): an outdated directory
+ * One mistake is left out, because no member can detect it (raft/README.md): an outdated directory
  * returns only while all members follow one leader, which then shows that it is old.
  */
 #include "tests/sim/mistakes.h"

@@ -35,7 +35,7 @@ def on_post_build(config: Any) -> None:
     titles = {entry["location"].partition("#")[0]: entry["title"]
               for entry in reversed(entries) if "#" in entry["location"]}
     sections = [entry | {"page": titles[entry["location"].partition("#")[0]]} for entry in entries
-                if "#" in entry["location"] and not entry["location"].startswith("decisions/")]
+                if "#" in entry["location"]]
     (search / "sections.js").write_text(f"window.sections = {json.dumps(sections)};", "utf-8")
     for name in ("search_index.json", "main.js", "worker.js"):
         (search / name).unlink(missing_ok=True)
