@@ -15,20 +15,22 @@ struct admit_expression {
     const struct val *entry; /* the MatchCondition, Validation, AuditAnnotation or Mutation */
     const char *text;
     const struct cel_program *program;
-    const struct cel_program *message; /* may be NULL */
+    const struct cel_program *message; /* the entry's compiled messageExpression; may be NULL */
 };
 
-/* Compile and borrow a list of such entries. CEL_USE_APPLY stands for both kinds of mutation. */
+/* Compiles a list of match conditions, validations, annotations or mutations, and borrows that
+ * list. Pass CEL_USE_APPLY for mutations, also if some of them are JSON patches. */
 const struct admit_expression *admit_compile(struct cel_policy *scope, const struct val *entries,
                                              enum cel_use use);
 
-/* What expressions see besides the subject. Each field may be NULL. */
+/* What expressions can refer to besides the request and its objects. Each field may be NULL. */
 struct admit_inputs {
     const struct cel_policy *scope;
     const struct val *params, *namespace;
 };
 
-/* It must not move between init and deinit. Results live until deinit. */
+/* Evaluates expressions for one request. It must not be moved in memory between init and deinit,
+ * and the results of evaluations are valid until deinit. */
 struct admit_evaluator {
     struct cel_run run;
     const struct cel_policy *scope;
@@ -40,7 +42,8 @@ struct admit_evaluator {
 void admit_evaluator_init(struct admit_evaluator *e, struct kube_admission *ad,
                           const struct admit_subject *subject, struct admit_inputs inputs);
 void admit_evaluator_deinit(struct admit_evaluator *e);
-/* An error names the expression. */
+/* Evaluates one expression. If that fails, the result is an error value that quotes the
+ * expression. */
 struct cel_value admit_evaluate(struct admit_evaluator *e,
                                 const struct admit_expression *expression);
 bool admit_is_out_of_budget(const struct admit_evaluator *e);

@@ -11,14 +11,14 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/resource.h"
 
-/* What one plugin's folder may hold. */
+/* The kinds of object that one admission plugin's staticManifestsDir may hold. */
 struct manifest_kinds {
     const struct kube_resource *main;     /* webhook configurations, or policies */
     const struct kube_resource *bindings; /* NULL for webhooks */
 };
 
-/* `files` maps names to texts. *out has the maps "main" and "bindings", from names to objects with
- * their defaults, in the order of names. Returns NULL, or the first error. */
+/* `files` maps file names to their contents. *out gets two maps, "main" and "bindings", each from
+ * object names to defaulted objects, sorted by name. Returns NULL, or the first error. */
 MUST_CHECK const char *manifest_parse(struct arena *a, struct manifest_kinds kinds,
                                       const struct val *files, struct val **out);
 

@@ -1,6 +1,7 @@
 /* manifests.h - the webhooks or policies that a plugin has from its staticManifestsDir.
  *
- * What        Follows the folder. A change takes effect as a whole, or not at all.
+ * What        Reloads the folder when its files change. A change takes effect as a whole, or not at
+ *             all.
  * Callers     webhook_set.c, policy_set.c.
  * Thread      The primary loop opens, reloads and closes. Any loop may call the other functions.
  */
@@ -19,12 +20,12 @@ MUST_CHECK enum err manifests_open(struct kube_server *server, const char *plugi
                                    struct manifests **out, struct err_ctx *ec);
 void manifests_close(struct manifests **manifests);
 
-/* These accept NULL, which has no objects and the generation 0. */
+/* The next two accept a NULL `manifests`, which has no objects and the generation 0. */
 
-/* It rises with each change. */
+/* Returns a counter that rises each time a change of the folder takes effect. */
 uint64_t manifests_generation(const struct manifests *manifests);
-/* A copy of the result of manifest_parse, or NULL. It is at least as new as the last generation
- * that the caller has asked for. */
+/* Returns a copy of the folder's objects, in the form that manifest_parse gives, or NULL. The copy
+ * is at least as new as the generation that the caller has last read. */
 struct val *manifests_copy(struct manifests *manifests, struct arena *a);
 
 #endif

@@ -1,6 +1,7 @@
 /* node_audience.h - the audiences for which a node may ask for a pod's token.
  *
- * What        Those of the pod's projected tokens and CSI drivers, and those that RBAC grants.
+ * What        A node may ask for the audiences of the pod's projected tokens and CSI drivers, and
+ *             for those that RBAC grants it.
  * Callers     node_restriction.c.
  * Thread      the server's loop. It may suspend the request's task.
  */
@@ -9,7 +10,8 @@
 
 #include "api/kube/admit/admit.h"
 
-/* The admission is that of a TokenRequest, which is bound to `pod`. */
+/* Refuses a node's TokenRequest, which is bound to `pod`, if it asks for an audience that is not
+ * allowed. */
 struct kube_status *node_audience_check(struct kube_admission *ad, const struct val *pod);
 
 #endif

@@ -15,19 +15,23 @@
 #define ADMIT_WRITES (ADMIT_CREATE | ADMIT_UPDATE | ADMIT_DELETE)
 #define ADMIT_ALL (ADMIT_WRITES | ADMIT_CONNECT)
 
-/* Every function is optional. */
+/* One admission plugin. Each of its function pointers may be NULL. */
 struct admit_plugin {
     const char *name;
-    unsigned operations;                  /* enum admit_operation */
-    const struct kube_resource *resource; /* NULL: all */
+    unsigned operations; /* the operations that it handles, as bits of enum admit_operation */
+    const struct kube_resource *resource; /* the only resource that it handles; NULL: all */
     const char *subresource;              /* NULL: all; "": only the object itself */
-    struct kube_config_form settings;     /* with a type, `create` gets them decoded */
+    /* If this form has a type, the plugin's settings are decoded by it before `create` gets
+     * them. */
+    struct kube_config_form settings;
     /* `settings` is the plugin's part of the configuration file, or NULL. It lives until destroy.
      * A plugin without this function refuses settings. */
     enum err (*create)(struct kube_server *server, const struct val *settings, void **state,
                        struct err_ctx *ec);
     void (*destroy)(void *state);
-    bool shares_state; /* only the primary loop calls those two, and all loops use its state */
+    /* If set, only the primary event loop calls `create` and `destroy`, and all loops use the state
+     * that it has made. */
+    bool shares_state;
     struct kube_status *(*mutate)(struct kube_admission *ad);
     struct kube_status *(*validate)(struct kube_admission *ad);
 };
@@ -44,20 +48,23 @@ extern const struct admit_plugin admit_always_admit, admit_namespace_lifecycle,
     admit_mutating_webhooks, admit_validating_policies, admit_validating_webhooks,
     admit_resource_quota, admit_always_deny, admit_service_ranges;
 
-/* The flags of the chain. Its lists and its file name are not valid. */
+/* Returns the admission flags. Do not read the lists or the file name in the result, which are no
+ * longer valid. */
 const struct kube_admit_config *admit_flags(const struct kube_admission *ad);
-/* For `create`: the plugin's state on the primary loop; NULL on that loop itself. */
+/* For use in a plugin's `create`: returns the state that the plugin has made on the primary event
+ * loop, or NULL if the caller runs on that loop itself. */
 void *admit_primary_state(const struct kube_server *server, const struct admit_plugin *plugin);
-/* The view of a built-in resource that all plugins and loops share, at the index 0. It is opened on
- * first use. Of nodes it keeps only the labels. */
+/* Sets *out to the in-memory copy of a built-in resource that all plugins and loops share. It is
+ * the view with the index 0 in *out, and is opened on first use. For Nodes it keeps only the
+ * labels. */
 struct kube_status *admit_view(struct kube_admission *ad, const struct kube_resource *resource,
                                struct shared_views **out);
-/* The objects of that view in the request's namespace, or all of a cluster-wide resource, as a list
- * of copies. After a failure it is empty. */
+/* Sets *out to a list with copies of the resource's objects from admit_view: those in the request's
+ * namespace, or all if the resource is cluster-wide. After a failure the list is empty. */
 struct kube_status *admit_list(struct kube_admission *ad, const struct kube_resource *resource,
                                struct val **out);
-/* An object from that view, or from the store when the view lacks it. A namespaced object is
- * looked for in the request's namespace. Fails with 404. *out is void after a suspension. */
+/* Finds an object in admit_view, or in the store when the view lacks it. A namespaced object is
+ * looked for in the request's namespace. Fails with 404. *out is invalid once the task suspends. */
 struct kube_status *admit_find(struct kube_admission *ad, const struct kube_resource *resource,
                                const char *name, const struct val **out);
 /* Set `path` to the name of the newest class on which one of `annotations` is "true", if any. */
@@ -74,8 +81,8 @@ struct kube_status *admit_forbid(const struct kube_admission *ad, const char *fm
     PRINTF_LIKE(2, 3);
 /* A new toleration with the operator Exists. */
 struct val *admit_toleration(struct arena *a, const char *key, const char *effect);
-/* Copy the labels that the map at `path` lacks. Returns the first one that it has with another
- * value, or NULL. */
+/* Adds `labels` to the map at `path` in the admitted object, where that lacks them. Returns the
+ * first label that the map already has with another value, or NULL. */
 const struct val *admit_merge_labels(struct kube_admission *ad, const char *path,
                                      const struct val *labels);
 

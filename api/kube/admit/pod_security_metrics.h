@@ -10,13 +10,15 @@
 #include "api/kube/admit/admit.h"
 #include "api/kube/admit/pod_standards.h"
 
-/* Show the usual series at 0. */
+/* Creates the common series with the value 0, so that they appear before the first pod is
+ * checked. */
 void pod_security_metrics_start(const struct kube_server *server);
 /* `mode` is "enforce", "audit" or "warn". */
 void pod_security_count_evaluation(const struct kube_admission *ad, const char *mode,
                                    const char *level, struct pod_standard standard, bool allowed);
 void pod_security_count_exemption(const struct kube_admission *ad);
-/* After a fatal error nothing was evaluated. */
+/* Counts an error of Pod Security. `fatal` means that the error kept the pod from being
+ * evaluated. */
 void pod_security_count_error(const struct kube_admission *ad, bool fatal);
 
 #endif

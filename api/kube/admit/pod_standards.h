@@ -19,7 +19,8 @@ struct pod_standard {
     int64_t minor; /* the x of v1.x, or POD_STANDARD_LATEST */
 };
 
-/* "reason (detail), reason (detail)", or the reasons alone. "" when the pod complies. */
+/* Returns the pod's violations as "reason (detail), reason (detail)", or only the reasons without
+ * `with_details`. Returns "" when the pod complies. */
 const char *pod_standard_violations(struct arena *a, struct pod_standard standard,
                                     const struct val *pod, bool with_details);
 

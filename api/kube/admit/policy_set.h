@@ -1,8 +1,9 @@
 /* policy_set.h - the admission policies of one kind, with their bindings and parameters.
  *
- * What        A counted snapshot, made again after a change, and the walk over what applies to a
- *             request. Policies, bindings and parameters are taken in the order of their names.
- *             The policies of manifests come before those of the store.
+ * What        A reference-counted snapshot of the policies, rebuilt after each change, and the walk
+ *             over those that apply to a request. Policies, bindings and parameters are taken in
+ *             the order of their names. Policies from static manifests come before those from the
+ *             store.
  * Callers     policy_validating.c, policy_mutating.c.
  * Thread      the server's loop. The walk may suspend the request's task.
  */
@@ -12,7 +13,8 @@
 #include "api/kube/admit/expressions.h"
 #include "api/kube/admit/match.h"
 
-/* Of the request's arena. Past it, policies that still apply refuse the request. */
+/* The limit for a request's arena while policies run. Once the arena is larger, any further policy
+ * that applies refuses the request. */
 #define POLICY_MEMORY_BYTES_MAX ((size_t)256 << 20)
 #define POLICY_OUT_OF_MEMORY "the admission policies for this request need too much memory"
 
@@ -21,10 +23,10 @@ struct policy {
     const struct val *spec;
     bool is_static;       /* from a manifest */
     bool fails_open;      /* failurePolicy: Ignore */
-    struct val *bindings; /* their specs by name */
+    struct val *bindings; /* the specs of the policy's bindings, by name */
     struct admit_criteria criteria;
 
-    /* Compiled when the policy first applies. */
+    /* The policy's expressions, which are compiled when it first applies to a request. */
     struct cel_policy *scope;
     const struct admit_expression *conditions, *validations, *annotations, *mutations;
 };
@@ -33,23 +35,27 @@ struct policy {
 struct policy_call {
     struct kube_admission *ad;
     const struct policy *policy;
-    const struct val *binding; /* its spec; the key is its name. NULL for an error of the policy. */
-    const char *error;         /* if set, the call could not be prepared */
+    /* The binding's spec, with the binding's name as its key. It is NULL if `error` concerns the
+     * policy itself. */
+    const struct val *binding;
+    const char *error;                    /* if set, the call could not be prepared */
     const struct kube_resource *resource; /* the version that the policy asks for */
-    struct admit_subject subject;         /* loaded for it */
+    struct admit_subject subject;         /* the request, converted to that version */
     struct admit_inputs inputs;
     void *arg;
 };
 
-/* A failure ends the walk. */
+/* Is called by policy_walk for each call. If it returns a failure, the walk ends. */
 typedef struct kube_status *policy_visit_fn(struct policy_call *call);
 
-/* The state of a policy plugin. `settings` may name a folder of manifests. */
+/* Creates the state of the mutating or the validating policy plugin. `settings` may name a folder
+ * of static manifests. */
 MUST_CHECK enum err policy_source_create(struct kube_server *server, bool mutating,
                                          const struct val *settings, void **state,
                                          struct err_ctx *ec);
 void policy_source_destroy(void *state);
-/* Visit the calls of the running plugin. Errors of policies that fail open are left out. */
+/* Calls `visit` for each combination of policy, binding and parameter that applies to the request,
+ * for the plugin that is running. Errors of policies with failurePolicy Ignore are not visited. */
 struct kube_status *policy_walk(struct kube_admission *ad, policy_visit_fn *visit, void *arg);
 
 /* --- policy_params.c --- */

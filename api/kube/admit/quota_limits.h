@@ -9,7 +9,7 @@
 
 #include "api/kube/object/val.h"
 
-/* One write. */
+/* The create or update whose usage is checked. */
 struct quota_use {
     const char *group, *plural;
     const struct val *object;
@@ -17,16 +17,18 @@ struct quota_use {
     int64_t now_us;
 };
 
-/* What the write uses and no quota covers, as text for a refusal. NULL where nothing lacks. */
+/* The limited resources that a write uses although no quota covers them, as text for the refusal. A
+ * member is NULL if nothing of its kind is uncovered. */
 struct quota_gaps {
-    const char *names;  /* of matchContains */
-    const char *scopes; /* of matchScopes */
+    const char *names;  /* uncovered resource names that matchContains limits */
+    const char *scopes; /* uncovered scopes that matchScopes limits */
 };
 
-/* NULL, or what is wrong with the list `limited`. */
+/* Validates `limited`, the setting limitedResources. Returns NULL, or what is wrong with it. */
 const char *quota_limits_error(const struct val *limited);
-/* `quotas` is the list of the namespace's quotas, or NULL. An update that raises no usage has no
- * gaps, so objects from before the settings can still be changed. */
+/* Finds the limited resources and scopes that the write uses without a covering quota. `quotas` is
+ * the list of the namespace's quotas, or NULL. An update that raises no usage has no gaps, so that
+ * objects which are older than the setting can still be changed. */
 struct quota_gaps quota_gaps_find(struct arena *a, const struct val *limited,
                                   const struct quota_use *use, const struct val *quotas);
 

@@ -1,7 +1,7 @@
 /* subject.h - a request as a webhook or a policy sees it.
  *
- * What        Its objects in the version that was matched, with every field that JSON shows, and
- *             the way back for a changed object.
+ * What        The request's objects, converted to the version that the webhook or policy has
+ *             matched, with every field that their JSON shows. A mutated object is converted back.
  * Callers     admission webhooks and policies.
  * Thread      the server's loop. A conversion may suspend the request's task.
  */

@@ -1,6 +1,7 @@
 /* webhook_set.h - the configured admission webhooks of one kind, in the order of their calls.
  *
- * What        A counted snapshot of all configurations, made again after a change.
+ * What        A reference-counted snapshot of all webhook configurations, rebuilt after each
+ *             change.
  * Callers     webhooks.c.
  * Thread      the server's loop. Functions that take an admission may suspend.
  */
@@ -11,8 +12,8 @@
 #include "api/kube/admit/match.h"
 
 struct webhook_entry {
-    const char *configuration; /* its name */
-    const char *id;            /* the same in every snapshot */
+    const char *configuration; /* the name of the configuration that has the webhook */
+    const char *id; /* identifies the webhook, and stays the same from one snapshot to the next */
     const struct val *hook;
     struct admit_criteria criteria;
     const struct admit_expression *conditions;
@@ -23,8 +24,9 @@ struct webhook_set {
     struct arena *arena; /* owned; holds the set itself */
     struct webhook_entry *entries;
     size_t n;
-    size_t n_static;     /* the first ones, from manifests */
-    uint64_t generation; /* of those */
+    /* The first n_static entries come from static manifests, and the others from the store. */
+    size_t n_static;
+    uint64_t generation; /* the manifests_generation at which the static entries were read */
 };
 
 /* The state of a webhook plugin: it follows the configurations in the store and in the folder that
@@ -34,12 +36,13 @@ MUST_CHECK enum err webhook_source_create(struct kube_server *server, bool mutat
                                           struct err_ctx *ec);
 void webhook_source_destroy(void *state);
 
-/* A reference to the running plugin's webhooks, of which the first *n may see the request.
- * *out stays NULL when none can apply. */
+/* Sets *out to a new reference to the running plugin's webhooks. Only the first *n of them may see
+ * this request. *out stays NULL when none can apply. */
 struct kube_status *webhook_set_get(struct kube_admission *ad, struct webhook_set **out, size_t *n);
 void webhook_set_unref(struct webhook_set **set);
 
-/* Decide whether to call this webhook. If so, `subject` is loaded for it. */
+/* Sets *selected to whether this webhook has to be called for the request. If so, `subject` holds
+ * the request in the version that the webhook asks for. */
 struct kube_status *webhook_select(struct kube_admission *ad, const struct webhook_entry *entry,
                                    struct admit_subject *subject, bool *selected);
 

@@ -1,10 +1,11 @@
 /* aggregate.h - API groups that other servers serve.
  *
- * What        Passes the requests for an APIService with a service on, with the user's identity in
- *             headers. Keeps its Available condition, and its part of discovery and OpenAPI.
- *             Also keeps an APIService for each version of a custom group.
+ * What        If an APIService names a Service, requests for its API are proxied there, with the
+ *             user's identity in headers. This module maintains the APIService's Available
+ *             condition and its part of discovery and OpenAPI. It also maintains an APIService for
+ *             each version of a group of custom resources.
  * Callers     api/kube/serve.
- * Thread      each loop passes on its own requests; the background work is the primary's.
+ * Thread      each loop proxies its own requests; the background work runs on the primary loop.
  */
 #ifndef API_KUBE_AGGREGATE_AGGREGATE_H
 #define API_KUBE_AGGREGATE_AGGREGATE_H
@@ -13,7 +14,7 @@
 
 #define KUBE_REMOTE_APIS_MAX 1024u /* further APIServices are not checked and stay unavailable */
 
-/* Borrowed until destroy. */
+/* The strings are borrowed until kube_aggregate_destroy. */
 struct kube_aggregate_config {
     const char *cert_file, *key_file; /* --proxy-client-cert-file, --proxy-client-key-file */
     bool allow_redirects;             /* --aggregator-reject-forwarding-redirect=false */
@@ -31,11 +32,13 @@ void kube_aggregate_destroy(struct kube_aggregate **aggregate);
  * had five seconds to answer. Any loop may ask once the views are loaded. */
 bool kube_aggregate_ready(const struct kube_server *server);
 
-/* The APIService of another server that the request is for, in the request's arena; or NULL. */
+/* If the request is for an aggregated server, returns a copy of its APIService in the request's
+ * arena. Otherwise returns NULL. */
 const struct val *kube_aggregate_find(struct kube_request *r);
 /* Fails with 500 if the APIService of the request's resource is stored in an unknown version. */
 struct kube_status *kube_aggregate_require(struct kube_request *r);
-/* The same for any APIService. The details have its name. */
+/* Fails with 500 if any APIService is stored in an unknown version. The failure's details name
+ * it. */
 struct kube_status *kube_aggregate_require_all(struct kube_request *r);
 /* The handler of a request for another server. A long-running one has no deadline. */
 struct kube_status *kube_aggregate_handle(struct kube_request *r, const struct val *api_service,

@@ -13,14 +13,15 @@
 #include "api/kube/cel/cel.h"
 #include "api/kube/webhook/hook.h"
 
-#define AUTHZ_CONDITIONS_MAX 64u /* of one webhook */
+/* A webhook with more matchConditions is a configuration error. */
+#define AUTHZ_CONDITIONS_MAX 64u
 
 enum authz_mode { AUTHZ_ALWAYS_ALLOW, AUTHZ_ALWAYS_DENY, AUTHZ_NODE, AUTHZ_RBAC, AUTHZ_WEBHOOK };
 
 struct authorizer {
     enum authz_mode mode;
-    const char *name; /* a refusal shows it before each reason */
-    /* AUTHZ_WEBHOOK only. */
+    const char *name; /* its configured name, which a refusal shows before its reason */
+    /* The following fields are set only in the mode AUTHZ_WEBHOOK. */
     const struct val *webhook; /* its WebhookConfiguration */
     struct kube_hook *hook;    /* owned */
     const struct cel_type *request_type;
@@ -30,21 +31,23 @@ struct authorizer {
 struct authorizers {
     struct arena *arena; /* owned; holds this struct too */
     size_t refs;
-    unsigned built_in; /* a bit for each mode but AUTHZ_WEBHOOK */
+    unsigned built_in; /* the modes in `all` other than AUTHZ_WEBHOOK, each as the bit 1 << mode */
     size_t n;
     struct authorizer *all;
 };
 
-/* From the flags. Errors: ERR_INVALID, and those of kube_hook_open. */
+/* Builds the list from --authorization-mode and the webhook's flags. Errors: ERR_INVALID, and those
+ * of kube_hook_open. */
 MUST_CHECK enum err authorizers_of_flags(struct kube_server *server,
                                          const struct kube_authz_config *config,
                                          struct authorizers **out, struct err_ctx *ec);
-/* From the text of a file. */
+/* Builds the list from the text of an AuthorizationConfiguration file. */
 MUST_CHECK enum err authorizers_of_file(struct kube_server *server, struct slice text,
                                         struct authorizers **out, struct err_ctx *ec);
 void authorizers_unref(struct authorizers **authorizers);
 
-/* The strings of `access` are not NULL. It may suspend the request's task. */
+/* Asks a webhook authorizer. No string in `access` may be NULL. It may suspend the request's
+ * task. */
 struct kube_decision authz_decide_webhook(struct kube_request *r,
                                           const struct authorizer *authorizer,
                                           const struct kube_access *access);

@@ -13,31 +13,32 @@
 
 struct kube_authz_config {
     const char *const *modes; /* --authorization-mode; at least one, and a final NULL */
-    const char *config_file;  /* --authorization-config, in place of all others; may be NULL */
+    /* --authorization-config, which replaces all other fields here. It may be NULL. */
+    const char *config_file;
 
     const char *webhook_file;    /* --authorization-webhook-config-file; may be NULL */
     const char *webhook_version; /* "v1" or "v1beta1" */
     uint64_t authorized_ttl_ms, unauthorized_ttl_ms;
 };
 
-/* One question. A NULL string counts as "". */
+/* One authorization question: whether `user` may do `target`. A NULL string counts as "". */
 struct kube_access {
     const struct kube_user *user;
     struct kube_target target;
-    const char *path;           /* when the target is no resource */
-    const char *field_selector; /* of a list, watch or deletecollection */
-    const char *label_selector; /* likewise */
+    const char *path;           /* the URL's path, if the target is no resource */
+    const char *field_selector; /* the fieldSelector of a list, watch or deletecollection */
+    const char *label_selector; /* the labelSelector of such a request */
 };
 
 struct kube_decision {
     bool allowed;
     const char *reason; /* in the request's arena; may be "" */
-    bool denied;        /* later authorizers were not asked */
+    bool denied;        /* an authorizer has explicitly denied it, so later ones were not asked */
     const char *error;  /* a webhook or its conditions failed; NULL when allowed */
 };
 
-/* The `authorizers` of an AuthorizationConfiguration, checked only by their type.
- * Returns NULL, or the error. */
+/* Parses an AuthorizationConfiguration, and sets *entries to its list `authorizers`. The entries
+ * are checked only against their schema. Returns NULL, or the error. */
 MUST_CHECK const char *kube_authz_parse_file(struct arena *a, struct slice text,
                                              const struct val **entries);
 
@@ -50,11 +51,12 @@ void kube_authz_destroy(struct kube_authz **authz);
 /* May r->user do r->target? Fails with 403, or with 500 after an error of a webhook.
  * Adds the decision to the audit annotations, and sets r->reduces_pods. */
 struct kube_status *kube_authorize(struct kube_request *r);
-/* Answer any question. */
+/* Asks the authorizers about `access`, which need not be what the request `r` itself does. */
 struct kube_decision kube_authz_decide(struct kube_request *r, const struct kube_access *access);
-/* The same, with upstream's 403 for a refusal. */
+/* As kube_authz_decide, but returns NULL if the access is allowed, and upstream's 403 if not. */
 struct kube_status *kube_authz_require(struct kube_request *r, const struct kube_access *access);
-/* May r->user do this to a resource? `is_resource` need not be set. No version means all. */
+/* Whether r->user may do `target` to a resource. target.is_resource need not be set, and a target
+ * without a version stands for all versions. */
 bool kube_authz_allows(struct kube_request *r, struct kube_target target);
 
 /* Refuse a role or binding that grants more than r->user holds. `old` is NULL on create.

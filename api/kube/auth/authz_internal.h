@@ -15,10 +15,12 @@
 struct kube_authz {
     struct authorizers *authorizers; /* ref */
     struct reload file;              /* --authorization-config */
-    bool is_primary;                 /* it owns the next two */
-    struct rbac *rbac;               /* the escalation check needs it in every mode */
+    /* Set on the primary loop, which owns `rbac` and `graph`. The other loops borrow them. */
+    bool is_primary;
+    /* The RBAC index exists even without the RBAC mode, because the escalation check needs it. */
+    struct rbac *rbac;
     struct node_graph *graph;
-    /* See kube_review_verify_with. */
+    /* Checks that a user's credential is not revoked. See kube_review_verify_with. */
     struct kube_status *(*verify)(void *arg, struct kube_request *r);
     void *verify_arg;
 };
@@ -26,9 +28,9 @@ struct kube_authz {
 /* Upstream's 403 for `access`. `reason` may be "". */
 struct kube_status *authz_refusal(struct arena *a, const struct kube_access *access,
                                   const char *reason);
-/* The question that the request itself asks. */
+/* Returns the access that the request needs: its own user, target and selectors. */
 struct kube_access authz_access_of(const struct kube_request *r);
-/* The decision of the Node mode. The strings of `access` are not NULL. */
+/* Asks the Node authorizer. No string in `access` may be NULL. */
 struct kube_decision authz_decide_node(struct kube_request *r, const struct kube_access *access);
 
 /* Validate an access review of any of the three kinds. */

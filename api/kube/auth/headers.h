@@ -9,7 +9,8 @@
 
 #include "api/kube/request/request.h"
 
-/* Header names in any case. Each list ends with NULL, or is NULL. */
+/* The names of the headers that state an identity, in upper or lower case. Each list ends with
+ * NULL, or is NULL itself. */
 struct identity_headers {
     const char *const *user;
     const char *const *uid;

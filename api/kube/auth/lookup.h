@@ -1,6 +1,7 @@
 /* lookup.h - the stored objects on which access decisions depend.
  *
- * What        Reads by names that a client chose, and waiting for views.
+ * What        Reads of single objects whose names a client has chosen, and waits for the in-memory
+ *             views of resources to load.
  * Callers     api/kube/auth and api/kube/admit.
  * Thread      the server's loop. All functions may suspend the request's task.
  */

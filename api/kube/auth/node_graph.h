@@ -5,8 +5,8 @@
  *             requests for pod certificates.
  * Callers     node.c.
  * Thread      the primary loop creates it, and all loops ask it.
- * Invariants  Pods are followed from the first question on. Without kubelets they cost nothing.
- *             Before it says no, the graph catches up with the store.
+ * Invariants  The graph watches pods only from the first question on, so it costs nothing in a
+ *             cluster without kubelets. Before it refuses a node, it catches up with the store.
  */
 #ifndef API_KUBE_AUTH_NODE_GRAPH_H
 #define API_KUBE_AUTH_NODE_GRAPH_H
@@ -15,7 +15,7 @@
 
 struct node_graph; /* opaque */
 
-/* An empty graph. */
+/* Creates an empty graph for the server of the primary loop. */
 struct node_graph *node_graph_create(struct kube_server *primary);
 void node_graph_destroy(struct node_graph **graph);
 /* Does `node` need the object that `target` names? It may suspend the request's task. */

@@ -14,14 +14,14 @@
 
 struct rbac; /* opaque */
 
-/* Start to follow the four resources. */
+/* Starts to watch Roles, ClusterRoles, RoleBindings and ClusterRoleBindings. */
 struct rbac *rbac_create(struct kube_server *server);
 void rbac_destroy(struct rbac **rbac);
-/* Wait for their first load, or fail with 503. */
+/* Waits until the roles and bindings are first loaded, or fails with 503. */
 struct kube_status *rbac_await(struct rbac *rbac, struct kube_request *r);
 
-/* The strings of `access` are not NULL. The binding and role that allow it are recorded in
- * r->deps. */
+/* Decides by RBAC. No string in `access` may be NULL. The binding and role that allow the access
+ * are recorded in r->deps, so that a long request is checked again when they change. */
 struct kube_decision rbac_decide(const struct rbac *rbac, struct kube_request *r,
                                  const struct kube_access *access);
 /* Copies of all rules of a user in a namespace ("": cluster-wide only).

@@ -9,9 +9,12 @@
 
 #include "api/kube/auth/authz.h"
 
-#define RBAC_MISSING_MAX 1000u          /* missing rights in one refusal; the rest is left out */
-#define RBAC_MISSING_BYTES_MAX 1048576u /* of their text; likewise */
-#define RBAC_STEPS_MAX 20000000u        /* of rbac_index.h in one check; over: the check fails */
+/* The most missing rights that one refusal lists. The rest is left out. */
+#define RBAC_MISSING_MAX 1000u
+/* The most bytes that this list may take. The rest is left out. */
+#define RBAC_MISSING_BYTES_MAX 1048576u
+/* The most search steps (rbac_index.h) in one check for escalation. Beyond them the check fails. */
+#define RBAC_STEPS_MAX 20000000u
 
 /* Does the rule allow this? The strings of `access` are not NULL. */
 bool rbac_rule_allows(const struct val *rule, const struct kube_access *access);

@@ -17,8 +17,9 @@ bool kube_is_review(const struct kube_request *r);
 struct kube_status *kube_review_prepare(struct kube_request *r, struct val *object);
 /* Turn a prepared object into the answer. */
 struct kube_status *kube_review_answer(struct kube_request *r, struct val *object);
-/* A kubelet knows no revocations. So a user whom a node asks about has to pass `verify` too, which
- * is that of kube_filters and gets a request without an exchange. It may be NULL. */
+/* A kubelet cannot tell that a credential was revoked. So when a node sends a review about a user,
+ * that user also has to pass `verify`. This is the function kube_filters.verify, and it gets a
+ * request without an HTTP exchange. It may be NULL. */
 void kube_review_verify_with(struct kube_authz *authz,
                              struct kube_status *(*verify)(void *arg, struct kube_request *r),
                              void *arg);

@@ -21,10 +21,11 @@ extern const struct rpc_field signer_keys_reply[]; /* FetchKeysResponse */
  * left out. The caller frees `keys`, also after an error. */
 MUST_CHECK const char *signer_read_keys(struct arena *a, const struct val *reply,
                                         struct jws_keys *keys);
-/* `header` is that of a SignJWTResponse, in base64. */
+/* Checks the base64-encoded JWT header of a SignJWTResponse, and sets *key_id to its key ID. */
 MUST_CHECK const char *signer_read_header(struct arena *a, struct slice header,
                                           const char **key_id);
-/* `wanted_max_s` as for signer_start. */
+/* Checks the signer's longest token lifetime, `max_s`. `wanted_max_s` is the longest that the flags
+ * allow, or 0. */
 MUST_CHECK const char *signer_check_lifetime(struct arena *a, int64_t max_s, int64_t wanted_max_s);
 
 #endif

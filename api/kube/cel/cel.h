@@ -13,17 +13,21 @@
 #include "api/kube/cel/value.h"
 
 /* Upstream's limits. */
-#define CEL_CHARACTERS_MAX 100000u  /* of an expression; over: it does not compile */
-#define CEL_NESTING_MAX 250u        /* likewise */
-#define CEL_COST_MAX 1000000u       /* of one evaluation; over: CEL_TOO_COSTLY */
-#define CEL_BUDGET 10000000u        /* for the total cost of an object's rules, or of a binding */
-#define CEL_MESSAGE_BYTES_MAX 5120u /* of a computed message; over: the fixed one is used */
+#define CEL_CHARACTERS_MAX 100000u /* a longer expression does not compile */
+#define CEL_NESTING_MAX 250u       /* an expression that is nested deeper does not compile */
+#define CEL_COST_MAX 1000000u      /* a costlier evaluation fails with CEL_TOO_COSTLY */
+/* The limit for the total cost of all validation rules of one object, or of all expressions for one
+ * policy binding. */
+#define CEL_BUDGET 10000000u
+/* If a messageExpression gives a longer text, the rule's fixed message is used. */
+#define CEL_MESSAGE_BYTES_MAX 5120u
 
-/* Upstream's cost leaves some work out, such as comparing nested lists. These limits cover it.
- * They apply to a whole run; over: CEL_TOO_COSTLY. */
+/* Upstream's cost leaves some work out, such as comparing nested lists. The next three limits cover
+ * it. They apply to all evaluations of one struct cel_run together, and exceeding one gives
+ * CEL_TOO_COSTLY. */
 #define CEL_STEPS_MAX 50000000u
 #define CEL_ARENA_BYTES_MAX ((size_t)128 << 20) /* compilation stops at this size too */
-#define CEL_DEPTH_MAX 600u                      /* of nested evaluations and values */
+#define CEL_DEPTH_MAX 600u                      /* the deepest nesting of evaluations and values */
 
 #define CEL_TOO_COSTLY "operation cancelled: actual cost limit exceeded"
 #define CEL_OUT_OF_BUDGET                                                                          \
@@ -33,20 +37,21 @@
 
 struct cel_environment {
     struct cel_variable {
-        const char *name; /* NULL: this place is not used */
+        const char *name; /* NULL: this element of the array is unused */
         const struct cel_type *type;
     } variables[CEL_VARIABLES_MAX];
-    bool has_bind;    /* the macro cel.bind */
-    bool has_patches; /* Object{}, JSONPatch{} and jsonpatch.escapeKey */
-    /* Accept only what upstream accepts. Without it, every expression that a store may hold
-     * compiles too, and keeps its meaning. No migration can rewrite a user's expression. */
+    bool has_bind;    /* the macro cel.bind is available */
+    bool has_patches; /* Object{}, JSONPatch{} and jsonpatch.escapeKey are available */
+    /* If set, only what upstream accepts compiles. Otherwise the laxer expressions that earlier
+     * releases may have stored compile too, and keep their meaning, because no migration can
+     * rewrite a user's expression. */
     bool is_strict;
 };
 
 struct cel_program {
-    const char *error;           /* "ERROR: <input>:1:5: ..."; NULL when it compiled */
-    const char *stage;           /* of the error: "compilation" or "program instantiation" */
-    const struct cel_type *type; /* of the result; dyn after an error */
+    const char *error; /* "ERROR: <input>:1:5: ..."; NULL when it compiled */
+    const char *stage; /* where the error arose: "compilation" or "program instantiation" */
+    const struct cel_type *type; /* the type of the result; dyn after an error */
     bool uses[CEL_VARIABLES_MAX];
     const struct cel_node *root; /* private */
 };

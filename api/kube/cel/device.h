@@ -9,7 +9,8 @@
 
 #include "api/kube/cel/cel.h"
 
-/* The program's `error` is upstream's whole message. `is_strict` is as in cel_environment. */
+/* Compiles a device selector. On failure, the program's `error` is the complete message that
+ * upstream gives. `is_strict` is as in cel_environment. */
 const struct cel_program *cel_device_compile(struct arena *a, struct slice expression,
                                              bool is_strict);
 /* Does the selector match `device`, an element of a ResourceSlice's spec.devices?

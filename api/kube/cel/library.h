@@ -13,9 +13,11 @@
 #include "api/kube/cel/cel.h"
 #include "api/kube/object/regex.h"
 
-#define CEL_ARGUMENTS_MAX 4u /* the receiver is the first one */
+#define CEL_ARGUMENTS_MAX 4u /* arguments of a call, counting the receiver as the first */
 #define CEL_BYTES_PER_STEP 16u
-#define CEL_SLOW_STEPS 200u /* for work that takes microseconds */
+/* The steps that are charged for an operation which takes microseconds, such as compiling a
+ * pattern. */
+#define CEL_SLOW_STEPS 200u
 #define CEL_NANOS INT64_C(1000000000)
 #define CEL_NO_OVERLOAD cel_error("no such overload")
 #define CEL_NOT_PRINTABLE                                                                          \
@@ -25,12 +27,12 @@
 /* How the cost of a call follows from the sizes of its arguments; see cost.c. */
 enum cel_cost {
     COST_UNIT,
-    COST_READ, /* one pass over the first argument */
+    COST_READ, /* the cost is that of one pass over the first argument */
     COST_READ_TWICE,
     COST_READ_SECOND,
-    COST_COPY,         /* one pass, and the result is no larger */
-    COST_PART,         /* one unit, and the result is no larger */
-    COST_ESCAPED_PART, /* one unit, and each byte may become three */
+    COST_COPY,         /* costs one pass; the result is no larger than the argument */
+    COST_PART,         /* costs one unit; the result is no larger than the argument */
+    COST_ESCAPED_PART, /* costs one unit; each byte of the argument may become three */
     COST_IDENTITY,
     COST_ENCODE,
     COST_QUOTE,
@@ -59,17 +61,18 @@ struct cel_call {
     struct cel_value args[CEL_ARGUMENTS_MAX];
     size_t n;
     int variant;
-    enum cel_kind result;           /* as far as the checker knows it */
-    const struct kube_regex *regex; /* of a literal pattern; else NULL */
+    enum cel_kind result; /* the kind of the call's result, as far as the checker knows it */
+    /* The compiled pattern, if the call's pattern argument is a literal. Otherwise NULL. */
+    const struct kube_regex *regex;
 };
 
-/* A table ends with a row that has no name. */
+/* One overload of a function. A table of them ends with a row that has no name. */
 struct cel_function {
     const char *name;
     const char *signature; /* "(int,int) bool", or with a receiver "string.(int) string" */
     struct cel_value (*call)(const struct cel_call *call);
     enum cel_cost cost;
-    int variant; /* tells apart the rows that share a function */
+    int variant; /* is passed to `call`, so that several rows can share one C function */
 };
 
 extern const struct cel_function cel_operator_functions[], cel_conversion_functions[],
@@ -94,19 +97,23 @@ uint64_t cel_call_cost(enum cel_cost model, const struct cel_call *call, struct 
 
 /* --- values --- */
 
-uint64_t cel_size(struct cel_value v); /* characters, bytes or elements; else 1 */
+/* Returns the number of characters, bytes or elements of `v`, and 1 for any other kind of value. */
+uint64_t cel_size(struct cel_value v);
 /* Move `b` into the arena as a string, and free it. */
 struct cel_value cel_take_string(struct cel_run *run, struct bytes *b);
 /* The text with a final NUL. A NUL within becomes a control character that no parser accepts. */
 const char *cel_c_string(struct cel_run *run, struct slice text);
-/* A scalar as messages show it. */
+/* Formats a scalar value for an error message. */
 const char *cel_describe(struct cel_run *run, struct cel_value v);
 bool cel_equal(struct cel_run *run, struct cel_value x, struct cel_value y);
-/* The int -1, 0 or 1, or an error. */
+/* Orders two values. Returns the CEL int -1, 0 or 1, or an error value if they cannot be
+ * ordered. */
 struct cel_value cel_compare(struct cel_value x, struct cel_value y);
-/* The result of isLessThan, isGreaterThan and compareTo, which have the variants -1, 1 and 0. */
+/* Turns `order`, the outcome of a comparison, into the result of the call. call->variant is -1 for
+ * isLessThan, 1 for isGreaterThan and 0 for compareTo. */
 struct cel_value cel_order_result(const struct cel_call *call, int order);
-/* The bytes that identify a scalar. Equal numbers have equal bytes. */
+/* cel_key_bytes returns the bytes that identify a scalar as the key of a map, using a buffer of
+ * this size. Numbers that are equal have equal bytes. */
 #define CEL_KEY_BYTES 14u
 struct slice cel_key_bytes(struct cel_value key, uint8_t buffer[CEL_KEY_BYTES]);
 /* The bytes that identify an element within a list of the type set or map. */

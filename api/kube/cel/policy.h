@@ -32,15 +32,18 @@ enum cel_use {
 
 struct cel_policy {
     struct arena *arena;
-    struct cel_environment environment; /* by slot; the objects and `params` are dyn at first */
+    /* The variables, indexed by enum cel_policy_slot. The objects and `params` have the type dyn
+     * until the caller gives them another. */
+    struct cel_environment environment;
     struct cel_type *variables_type;
-    struct dict variables; /* programs by name */
-    bool uses_namespace;   /* in any expression so far */
+    struct dict variables; /* the compiled programs of spec.variables, by name */
+    bool uses_namespace;   /* an expression that was compiled so far reads namespaceObject */
 };
 
 /* `spec` is that of a policy, and NULL for webhooks. Nothing is compiled yet. */
 struct cel_policy *cel_policy_create(struct arena *a, const struct val *spec);
-/* The program's `error` is upstream's whole message. */
+/* Compiles one expression for `use`. On failure, the program's `error` is the complete message that
+ * upstream gives. */
 const struct cel_program *cel_policy_compile(struct cel_policy *policy, enum cel_use use,
                                              struct slice expression);
 /* Compile and borrow an element of spec.variables. Later expressions can refer to it. */

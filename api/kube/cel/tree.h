@@ -11,39 +11,41 @@
 
 #include "api/kube/cel/library.h"
 
-#define CEL_ISSUES_MAX 20u /* of one expression; further ones are dropped */
+#define CEL_ISSUES_MAX 20u /* compile errors kept for one expression; the rest is dropped */
 
 enum cel_node_kind {
     NODE_LITERAL,
-    NODE_NAME, /* the checker makes it a VARIABLE, a LOCAL or a LITERAL type */
+    NODE_NAME, /* the checker turns it into NODE_VARIABLE, NODE_LOCAL, or the literal of a type */
     NODE_VARIABLE,
     NODE_LOCAL,
     NODE_SELECT, /* args[0].name */
     NODE_HAS,
     NODE_CALL,
-    NODE_AND, /* of two or more operands */
+    NODE_AND, /* it has two or more operands */
     NODE_OR,
     NODE_CHOICE, /* args[0] ? args[1] : args[2] */
     NODE_LIST,
     NODE_MAP,    /* keys and values alternate */
-    NODE_OBJECT, /* likewise; the keys are literals */
-    NODE_MACRO,  /* args[0] is the range */
+    NODE_OBJECT, /* field names, which are literals, and values alternate */
+    NODE_MACRO,  /* args[0] is the range: the value that the macro works on */
 };
 
 enum cel_macro_kind {
     MACRO_ALL,
     MACRO_EXISTS,
     MACRO_EXISTS_ONE,
-    MACRO_LIST, /* map, filter, transformList */
+    MACRO_LIST, /* the macros that build a list: map, filter and transformList */
     MACRO_MAP,
     MACRO_ENTRIES,
     MACRO_SORT,
-    MACRO_OPT_MAP, /* from here on the range is one value */
+    /* This kind and the following ones bind a single value, and do not loop over a collection. */
+    MACRO_OPT_MAP,
     MACRO_OPT_FLAT_MAP,
     MACRO_BIND,
 };
 
-/* The costs are those of the loop that upstream expands the macro to. */
+/* Describes one macro. Upstream expands a macro to a loop, and `base_cost` and `item_cost` are what
+ * that loop costs there. */
 struct cel_macro {
     const char *name;
     enum cel_macro_kind kind;
@@ -55,32 +57,37 @@ struct cel_macro {
 struct cel_overload {
     struct cel_overload *next;
     const struct cel_function *function;
-    uint32_t accepts[CEL_ARGUMENTS_MAX]; /* sets of kinds */
+    uint32_t accepts[CEL_ARGUMENTS_MAX]; /* for each argument, its allowed kinds as a CEL_SET */
 };
 
 struct cel_node {
     enum cel_node_kind kind;
-    uint32_t offset; /* in the source, for messages */
+    uint32_t offset; /* the position in the source text, for error messages */
     uint32_t height;
     uint32_t n;
     struct cel_node **args;
     const char *name;
     const struct cel_type *type;
-    bool has_receiver;   /* CALL */
-    bool optional;       /* SELECT: x.?name */
-    bool optional_entry; /* an element or a value marked with ? */
-    bool constant;       /* `value` is the result, or in a CALL `result` */
+    bool has_receiver;   /* NODE_CALL: it is written as args[0].name(...) */
+    bool optional;       /* NODE_SELECT: it is written as x.?name */
+    bool optional_entry; /* it is an element or value of a literal, and is marked with ? */
+    /* Whether the result was computed at compile time. It is then in `value`, or in *result for a
+     * NODE_CALL. */
+    bool constant;
     union {
         struct cel_value value;
-        struct slice field; /* SELECT, HAS: the name without Kubernetes' escapes */
-        uint32_t slot;      /* VARIABLE: its index; LOCAL: the number of locals declared later */
+        /* For NODE_SELECT and NODE_HAS, the field's name with escapes such as __dash__ decoded. */
+        struct slice field;
+        /* For a NODE_VARIABLE, its index in the environment. For a NODE_LOCAL, how many locals in
+         * scope were declared after it. */
+        uint32_t slot;
         struct {
             const struct cel_overload *overloads;
             const struct kube_regex *regex;
             struct cel_value *result;
         };
         struct {
-            const struct cel_macro *macro; /* the variables follow the range in `args` */
+            const struct cel_macro *macro; /* in `args`, its variables follow the range */
             struct cel_node *test, *transform;
         };
     };
@@ -100,27 +107,30 @@ struct cel_token {
     int kind;
     uint32_t offset;
     struct slice text;
-    struct cel_value value; /* LITERAL; NUMBER: only the kind */
+    /* The value of a TOKEN_LITERAL. For a TOKEN_NUMBER, only value.kind is set. */
+    struct cel_value value;
 };
 
 struct cel_compiler {
-    struct arena *arena;   /* of the program */
-    struct arena *scratch; /* of this compilation */
+    struct arena *arena;   /* holds the program, and outlives the compilation */
+    struct arena *scratch; /* holds what only this compilation needs */
     const struct cel_environment *environment;
     struct cel_program *program;
-    struct slice source; /* a NUL follows */
+    struct slice source; /* the expression's text, followed by a NUL */
     struct cel_issue {
         uint32_t offset;
         const char *message;
     } issues[CEL_ISSUES_MAX]; /* sorted by offset */
     size_t n_issues;
-    const char *constant_error; /* it counts only if there is no issue */
+    /* An error from precomputing constants. It is reported only if `issues` is empty. */
+    const char *constant_error;
     bool is_strict;
 
-    struct cel_token token; /* the next one; TOKEN_END after an issue */
+    struct cel_token token; /* the next token; TOKEN_END once an issue has been reported */
     unsigned depth;
 
-    struct cel_inference *inferences; /* the newest first */
+    /* The inferences of type parameters so far, the newest first, so that they can be undone. */
+    struct cel_inference *inferences;
     uint64_t steps;
 };
 
@@ -136,22 +146,25 @@ struct cel_node *cel_parse(struct cel_compiler *c);
 bool cel_is_reserved(const char *word);
 /* "a.b.c" if the node is a chain of plain names; else NULL. */
 const char *cel_dotted_name(struct cel_compiler *c, const struct cel_node *node);
-/* The node that stands for a call: itself, unless it is a macro. */
+/* If `call` is the use of a macro, returns the macro's node. Otherwise returns `call` unchanged. */
 struct cel_node *cel_expand(struct cel_compiler *c, struct cel_node *call);
-/* Kubernetes spells the property a-b as a__dash__b, and a reserved word as __if__. */
+/* Returns the property name that a CEL identifier stands for. Kubernetes spells the property a-b as
+ * a__dash__b, and a reserved word as __if__. */
 struct slice cel_unescape(struct arena *a, const char *name);
 void cel_check(struct cel_compiler *c, struct cel_node *root);
 /* Move the types into the program's arena, check literals and compute constants. */
 void cel_finish(struct cel_compiler *c, struct cel_node *node, bool may_mix);
 
-/* Can the types be the same? If so, their parameters are inferred. */
+/* Whether the two types can be made equal. If so, it infers their type parameters accordingly. */
 bool cel_unify(struct cel_compiler *c, const struct cel_type *x, const struct cel_type *y);
 /* The type that covers both; dyn if they differ. `x` may be NULL. */
 const struct cel_type *cel_join(struct cel_compiler *c, const struct cel_type *x,
                                 const struct cel_type *y);
-/* What is inferred for a parameter; any other type itself. */
+/* For a type parameter, returns the type that has been inferred for it. Any other type is returned
+ * as it is. */
 const struct cel_type *cel_inferred(const struct cel_type *type);
-/* A copy in `a` without parameters. Those that are still open become dyn. */
+/* Returns a copy of `type` in `a`, with each type parameter replaced by its inferred type, or by
+ * dyn if it has none. */
 const struct cel_type *cel_settle(struct cel_compiler *c, struct arena *a,
                                   const struct cel_type *type);
 const char *cel_settled_text(struct cel_compiler *c, const struct cel_type *type);

@@ -10,7 +10,8 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/schema.h"
 
-/* Sizes that a schema leaves open are estimated from the largest request. */
+/* The size of the largest request. Cost estimates derive a size from it where a schema sets no
+ * maximum. */
 #define CEL_REQUEST_BYTES (UINT64_C(3) << 20)
 
 enum cel_kind {
@@ -38,10 +39,10 @@ enum cel_kind {
     CEL_PATH_CHECK,
     CEL_GROUP_CHECK,
     CEL_RESOURCE_CHECK,
-    CEL_DECISION, /* the last one */
+    CEL_DECISION, /* the last type of Kubernetes' libraries */
     CEL_ERROR,
-    CEL_DYN,       /* types only: any value */
-    CEL_PARAMETER, /* types only: the checker has yet to infer it */
+    CEL_DYN,       /* only in types, never in values: any value is allowed */
+    CEL_PARAMETER, /* only in types: a type parameter, which the checker has yet to infer */
 };
 
 /* Sets of kinds. */
@@ -63,43 +64,52 @@ static inline bool cel_kind_in(enum cel_kind kind, uint32_t set)
 struct cel_type {
     enum cel_kind kind;
     const char *name;
-    const struct cel_type *element; /* LIST, MAP, OPTIONAL, TYPE; PARAMETER: what is inferred */
-    const struct cel_type *key;     /* MAP */
-    struct dict fields;             /* OBJECT: types by the field's name in JSON */
-    bool open;                      /* OBJECT: it has every field, each of the type dyn */
-    bool has_escapes;               /* OBJECT: strictly, a field has only its escaped name */
-    bool shows_only_names;          /* OBJECT: strictly, it has only name and generateName */
-    uint32_t accepts;               /* PARAMETER: a set of kinds; 0 for all */
+    /* The type inside a LIST, MAP, OPTIONAL or TYPE. For a PARAMETER, the type that has been
+     * inferred for it. */
+    const struct cel_type *element;
+    const struct cel_type *key; /* MAP: the type of its keys */
+    struct dict fields;         /* OBJECT: types by the field's name in JSON */
+    bool open;                  /* OBJECT: any field name is accepted, and has the type dyn */
+    /* For an OBJECT: in a strict compilation, a field such as a-b can be named only in its escaped
+     * form, a__dash__b. */
+    bool has_escapes;
+    /* For the OBJECT of a resource's metadata: in a strict compilation, only its fields name and
+     * generateName are visible. */
+    bool shows_only_names;
+    uint32_t accepts; /* PARAMETER: the kinds that it may become, as a CEL_SET; 0: all */
     enum kube_list_type list_type;
     const struct val *list_keys;
-    uint64_t size_max;       /* characters or elements, for cost estimates */
-    uint64_t json_bytes_min; /* of the shortest value */
+    uint64_t size_max;       /* the most characters or elements, for cost estimates */
+    uint64_t json_bytes_min; /* the length of the type's shortest value in JSON */
 };
 
 extern const struct cel_type cel_types[CEL_PARAMETER + 1];
 #define CEL_TYPE_OF(kind) (&cel_types[CEL_##kind])
 
-/* The attributes of devices have this variety of dyn, which upstream allows in fewer places. */
+/* The name of the type of a device's attributes. It is like dyn, but upstream allows it in fewer
+ * places. */
 #define CEL_ANY_NAME "google.protobuf.Any"
 static inline bool cel_is_any(const struct cel_type *type)
 {
     return str_eq(type->name, CEL_ANY_NAME);
 }
 
-/* A type to be completed by the caller. `element` may be NULL. */
+/* Allocates a type whose other fields the caller fills in. `element` may be NULL. */
 struct cel_type *cel_type_new(struct arena *a, enum cel_kind kind, const struct cel_type *element);
 /* An object type. `fields` has a name and a type for each field: "groups", "list(string)". */
 struct cel_type *cel_type_object(struct arena *a, const char *name, const char *const *fields);
-/* The name is borrowed. */
+/* Adds a field to an object type. `name` is borrowed for the life of the type. */
 void cel_type_add_field(struct cel_type *object, const char *name, const struct cel_type *type);
 /* The type of a field; NULL when the object lacks it. */
 const struct cel_type *cel_type_field(const struct cel_type *object, struct slice name);
 bool cel_type_equal(const struct cel_type *x, const struct cel_type *y);
-const char *cel_type_text(struct arena *a, const struct cel_type *type); /* "map(string, int)" */
+/* Returns the type as CEL writes it, such as "map(string, int)". */
+const char *cel_type_text(struct arena *a, const struct cel_type *type);
 
-/* Read a type from one of our own tables, and move *text behind it. Dotted names are written as
- * their last part. A letter of CEL_PARAMETERS is a parameter, kept at its index in `parameters`:
- * A and B are any type, C is ordered, S can be summed, M and N are numbers, T is text. */
+/* cel_type_read parses a type in a signature from our own tables, and advances *text past it.
+ * Dotted names are written as their last part. A letter of CEL_PARAMETERS is a type parameter, kept
+ * at its index in `parameters`: A and B are any type, C is ordered, S can be summed, M and N are
+ * numbers, T is text. */
 #define CEL_PARAMETERS "ABCSMNT"
 extern const uint32_t cel_parameter_kinds[sizeof CEL_PARAMETERS];
 const struct cel_type *cel_type_read(struct arena *a, const char **text,

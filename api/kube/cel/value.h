@@ -36,19 +36,21 @@ struct cel_decision {
     const char *reason, *error; /* may be NULL */
 };
 
-/* Evaluations that share their limits. Set the first group of fields and zero the others. */
+/* A series of evaluations that share their limits. The caller sets the fields from `arena` to
+ * `pause_arg`, and zeroes the others. */
 struct cel_run {
     struct arena *arena;
-    /* Needed where `authorizer` is declared. It may suspend the task. */
+    /* Answers the checks of the CEL variable `authorizer`, and is required where that is declared.
+     * It may suspend the task. */
     struct cel_decision (*authorize)(void *context, const struct cel_access *access);
     void *context;
     /* Called now and then in a long run, and may suspend the task. It may be NULL. */
     void (*pause)(void *arg);
     void *pause_arg;
 
-    uint64_t total_cost; /* of all evaluations, in upstream's units */
-    uint64_t cost;       /* private: of the current evaluation */
-    uint64_t steps;      /* private: the work really done */
+    uint64_t total_cost; /* the cost of all evaluations so far, in upstream's units */
+    uint64_t cost;       /* private: the cost of the current evaluation */
+    uint64_t steps;      /* private: the work really done, limited by CEL_STEPS_MAX */
     uint64_t paused_at;  /* private: `steps` at the last pause */
     unsigned depth;      /* private */
     bool was_stopped;    /* the last evaluation has failed with CEL_TOO_COSTLY */
@@ -57,16 +59,20 @@ struct cel_run {
 
 struct cel_value {
     enum cel_kind kind;
-    int32_t nanos; /* TIMESTAMP */
+    int32_t nanos; /* TIMESTAMP: the fraction of the second */
     union {
         bool boolean;
-        int64_t integer; /* INT; DURATION: nanoseconds; TIMESTAMP: seconds since 1970 */
+        /* An INT's value, a DURATION in nanoseconds, or a TIMESTAMP in seconds since 1970. */
+        int64_t integer;
         uint64_t natural;
         double real;
-        struct slice text; /* STRING, BYTES; TYPE: its name. No NUL follows. */
+        /* The content of a STRING or BYTES, or the name of a TYPE. No NUL follows it. */
+        struct slice text;
         struct cel_collection *collection;
-        const struct cel_value *optional; /* NULL for none */
-        const void *opaque;               /* AUTHORIZER and its checks: struct cel_access */
+        const struct cel_value *optional; /* OPTIONAL: its value; NULL for optional.none() */
+        /* The data of a value of a library's type. For AUTHORIZER and its checks, it is a struct
+         * cel_access. */
+        const void *opaque;
         const char *error;
     };
 };
@@ -75,10 +81,10 @@ struct cel_value {
 struct cel_collection {
     uint32_t n, capacity;
     struct cel_value *items;
-    struct cel_value *keys; /* unless it is a list */
+    struct cel_value *keys; /* the keys of a map or object; unused in a list */
     const struct cel_type *type;
-    const struct val *source; /* still to be converted */
-    struct dict index;        /* of a large map: 1 + the position, by key */
+    const struct val *source; /* a tree that cel_open has yet to convert into `items` */
+    struct dict index;        /* in a large map: maps each key to 1 + its position */
     /* Supplies the value of a key that the map lacks; may be NULL. */
     bool (*supply)(struct cel_run *run, void *context, struct slice key, struct cel_value *out);
     void *context;

@@ -14,17 +14,26 @@
 #include "api/kube/connect/rewrite.h"
 #include "api/kube/request/request.h"
 
-/* Strings live as long as the request. */
+/* Where and how to forward a request. Its strings must live as long as the request. */
 struct kube_forward {
     struct fetch_client *client;
-    struct fetch_request call;   /* without method and body; `headers` are added to the client's */
-    struct rewrite_rule rewrite; /* for links and redirects; without a prefix nothing changes */
-    bool uncompressed;           /* do not pass Accept-Encoding on: links could not be rewritten */
+    /* The outgoing call. Its method and body are taken from the client's request, and its `headers`
+     * are added to the client's. */
+    struct fetch_request call;
+    /* How links and redirects in the answer are rewritten. Without a prefix they stay as they
+     * are. */
+    struct rewrite_rule rewrite;
+    /* If set, Accept-Encoding is not passed on, because the links in a compressed answer could not
+     * be rewritten. */
+    bool uncompressed;
     bool refuse_redirects;
-    bool guards_status; /* of a container's command; see status_guard.h */
+    /* Set for exec and attach, so that the client notices a session that breaks off. See
+     * status_guard.h. */
+    bool guards_status;
 };
 
-/* A handler's last step. */
+/* Forwards the request and streams the answer back. A handler calls it last, and returns its
+ * result. */
 struct kube_status *kube_forward(struct kube_request *r, const struct kube_forward *to);
 
 #endif

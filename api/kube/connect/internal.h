@@ -16,11 +16,13 @@
 #define CHANNELS_PROTOCOL "v5.channel.k8s.io"
 
 struct kube_connect {
-    struct kube_connect_config config; /* with the defaults */
-    char *kubelet_bundle;              /* owned; base64; NULL: kubelets are not verified */
+    struct kube_connect_config config; /* the flags, with defaults filled in */
+    /* The owned CA bundle that verifies kubelets, in base64. If it is NULL, kubelets are not
+     * verified. */
+    char *kubelet_bundle;
     uint64_t bundle_read_ms;
     struct kube_clients kubelets;
-    struct kube_clients others;   /* pods and services get no client certificate */
+    struct kube_clients others;   /* for pods and services, which get no client certificate */
     struct kube_tunnels *tunnels; /* owned */
 };
 
@@ -28,10 +30,11 @@ struct kubelet_address {
     const char *host;
     int64_t port;
     const struct fetch_proxy *proxy; /* the node's tunnel, or the cluster's proxy; may be NULL */
-    bool is_simulated;               /* set together with the failure to find it */
+    /* Set when connect_find_kubelet fails because the node is simulated, and so has no kubelet. */
+    bool is_simulated;
 };
 
-/* Read the kubelets' CA again, if that is due. There has to be one. */
+/* Reads the kubelets' CA file again if that is due. Call it only if such a file is configured. */
 void connect_reload_bundle(struct kube_connect *connect);
 
 /* Give `options` their kind and run admission. */
@@ -39,20 +42,22 @@ struct kube_status *connect_admit(struct kube_request *r, struct val *options);
 
 struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
                                          struct kubelet_address *out);
-/* The URL and proxy of `endpoint` for the request's pod. The URL is NULL when it has no node.
- * `container` is NULL for an endpoint that takes none, and "" for the only one.
- * A simulated node is a failure, unless `has_empty_log` is given: then that is set instead. */
+/* Sets the URL and proxy in *out for calling the kubelet's `endpoint` about the request's pod. The
+ * URL is NULL when the pod has no node. `container` is NULL for an endpoint that takes none, and ""
+ * for the pod's only container. For a simulated node it fails, unless `has_empty_log` is given:
+ * then it sets that instead. */
 struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoint,
                                      const char *container, const char *query,
                                      struct fetch_request *out, bool *has_empty_log);
-/* Borrowed until the next suspension. */
+/* Returns the HTTP client for kubelets. It is valid until the task next suspends. */
 struct fetch_client *connect_kubelet_client(struct kube_connect *connect, bool skip_verify);
 
 struct kube_status *connect_log(struct kube_request *r);
-struct kube_status *connect_exec(struct kube_request *r); /* and attach */
+struct kube_status *connect_exec(struct kube_request *r); /* handles both exec and attach */
 struct kube_status *connect_port_forward(struct kube_request *r);
 struct kube_status *connect_proxy(struct kube_request *r);
-/* Serve CHANNELS_PROTOCOL from the kubelet's SPDY endpoint of `call`. */
+/* Serves the client a WebSocket with CHANNELS_PROTOCOL, and translates it to SPDY for the kubelet's
+ * endpoint in `call`. */
 struct kube_status *connect_channels(struct kube_request *r, struct fetch_request call,
                                      const struct val *options);
 

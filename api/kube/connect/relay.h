@@ -15,26 +15,35 @@
 #include "api/fetch/fetch.h"
 #include "api/kube/request/socket.h"
 
-#define RELAY_QUEUE_BYTES ((size_t)256 << 10) /* waiting for one side; over: the other one pauses */
-#define RELAY_REFUSAL_BYTES ((size_t)64 << 10) /* of a gathered refusal; over: a failed call */
-#define RELAY_CLOSE_MS 2000u /* a client's Close frame waits for the command; then it is answered */
+/* When more bytes than this wait to be sent to one side, reading from the other side pauses. */
+#define RELAY_QUEUE_BYTES ((size_t)256 << 10)
+/* The largest error answer of the server that is gathered in memory. A larger one counts as a
+ * failed call. */
+#define RELAY_REFUSAL_BYTES ((size_t)64 << 10)
+/* After a client's Close frame, the relay waits this long for the server to finish before it
+ * answers the frame. */
+#define RELAY_CLOSE_MS 2000u
 
 struct relay;
 
-/* `begin` and `failure` are required. */
+/* The callbacks that adapt a relay to one protocol. `begin` and `failure` are required, and the
+ * others may be NULL. */
 struct relay_mode {
-    /* The server's head has come. Fail, or begin the reply with a relay_begin_ function, or do
-     * neither: then the answer is gathered for `failure`. */
+    /* Called when the server's status and headers have come. It may fail, or begin the reply with a
+     * relay_begin_ function. If it does neither, the server's body is gathered and passed to
+     * `failure`. */
     struct kube_status *(*begin)(struct relay *relay, int status, struct slice fields);
-    /* The reply to a call that has ended before the reply began. */
+    /* Returns the failure for the client, if the call has ended before a reply was begun. */
     struct kube_status *(*failure)(struct relay *relay, const struct fetch_result *result);
-    /* NULL passes the bytes on as they are. from_server returns false to end the relay. */
+    /* These two handle the bytes from each side. Where one is NULL, the bytes are passed on
+     * unchanged. from_server returns false to end the relay. */
     bool (*from_server)(struct relay *relay, struct slice piece);
     void (*from_client)(struct relay *relay, struct slice piece, bool first);
     /* A reply that has begun ends now: send what is left and free what `begin` has made. */
     void (*finish)(struct relay *relay);
-    /* The client sends no more. Returns true if the mode has told the server so and waits for its
-     * end. Otherwise, and without this function, the server reads the end of the connection. */
+    /* Called when the client sends no more. Returns true if the mode has told the server so in its
+     * protocol, and waits for the server to finish. Otherwise, and without this function, the
+     * server just sees the connection end. */
     bool (*client_ended)(struct relay *relay);
     bool tunnels; /* `begin` may call relay_begin_tunnel */
 };
@@ -42,16 +51,21 @@ struct relay_mode {
 struct relay {
     const struct relay_mode *mode;
     struct kube_request *request;
-    bool finite;      /* it ends by itself, so a shutdown waits for it */
+    bool finite;      /* the stream ends by itself, so a shutdown waits for it */
     bool hold_client; /* the mode cannot use the client's bytes yet */
     bool holds_input; /* the mode has bytes that it cannot send to the server yet */
 
     struct fetch_call *call;    /* owned */
     struct kube_socket *socket; /* owned; NULL unless the reply is a WebSocket of ours */
     bool begun;
-    struct task *ending; /* runs once the client has left */
-    bool awaits_server;  /* `ending` does, since the client is still there for its last words */
-    bool may_end;        /* `ending` waits for it */
+    /* The task that runs once the client has closed its side, and delivers the client's remaining
+     * bytes. */
+    struct task *ending;
+    /* `ending` waits for the server to finish, because the client can still receive its last
+     * output. */
+    bool awaits_server;
+    /* Set once `ending` has nothing left to wait for. */
+    bool may_end;
 };
 
 /* Start the call. The relay sends the reply, so the handler returns what this returns. */
@@ -66,7 +80,7 @@ struct kube_status *relay_begin_socket(struct relay *relay, const char *protocol
 /* Send bytes to the client; over a WebSocket as one binary message. */
 void relay_send(struct relay *relay, struct slice piece);
 
-/* A `failure` for modes that ask the server to switch protocols. */
+/* An implementation of relay_mode.failure, for modes that ask the server to switch protocols. */
 struct kube_status *relay_upgrade_failure(struct relay *relay, const struct fetch_result *result);
 
 #endif

@@ -10,12 +10,13 @@
 
 #include "base/slice.h"
 
-#define REWRITE_NAME_BYTES 12u   /* longer tag and attribute names are ignored */
-#define REWRITE_LINK_BYTES 2048u /* of a link are looked at; the rest passes */
+#define REWRITE_NAME_BYTES 12u /* longer tag and attribute names are ignored */
+/* Only so many bytes at the start of a link are examined. The rest passes unchanged. */
+#define REWRITE_LINK_BYTES 2048u
 
 struct rewrite_rule {
-    const char *prefix; /* percent-encoded, without a final slash */
-    const char *host;   /* as in the server's own URLs: "10.1.2.3:8080" */
+    const char *prefix; /* the proxy's path, percent-encoded, without a final slash */
+    const char *host;   /* the proxied server, as its own URLs name it: "10.1.2.3:8080" */
 };
 
 enum rewrite_state {
@@ -24,19 +25,20 @@ enum rewrite_state {
     REWRITE_ATTRIBUTE,
     REWRITE_BEFORE_VALUE,
     REWRITE_VALUE,
-    REWRITE_RAW, /* a comment, a script or the like */
+    REWRITE_RAW, /* inside an HTML comment, a script or the like */
 };
 
-/* Zero-initialise. At the end of the page, send `held` and free it. */
+/* The state of rewriting one page. Zero-initialise it. At the end of the page, the caller sends
+ * `held` and frees it. */
 struct rewrite_html {
-    struct bytes held; /* the beginning of a link */
+    struct bytes held; /* the start of a link, held back until the rest of it arrives */
     enum rewrite_state state;
     char tag[REWRITE_NAME_BYTES], attribute[REWRITE_NAME_BYTES];
     bool attribute_ended;
     bool in_link;
-    char quote;                      /* of the value; NUL without quotes */
+    char quote;                      /* the quote around the attribute's value, or NUL */
     const char *raw_end;             /* the text that ends REWRITE_RAW */
-    char recent[REWRITE_NAME_BYTES]; /* the last bytes of REWRITE_RAW */
+    char recent[REWRITE_NAME_BYTES]; /* the last bytes seen, to recognize `raw_end` */
 };
 
 /* Both append to `out`. */

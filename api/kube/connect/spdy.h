@@ -11,7 +11,7 @@
 
 #include "base/slice.h"
 
-#define SPDY_DATA_BYTES_MAX 0xffffffu /* of one frame */
+#define SPDY_DATA_BYTES_MAX 0xffffffu /* the most payload that one frame can carry */
 
 enum spdy_type {
     SPDY_DATA = 0,
@@ -22,17 +22,17 @@ enum spdy_type {
 };
 
 struct spdy_event {
-    unsigned type;     /* an enum spdy_type, or a type that means nothing here */
-    uint32_t id;       /* of the stream or ping */
+    unsigned type;     /* an enum spdy_type, or another frame type, which can be ignored */
+    uint32_t id;       /* the ID of the stream, or of the ping */
     struct slice data; /* DATA: the next piece, borrowed from the input */
     bool ends;         /* nothing more comes on that stream */
 };
 
 /* Zero-initialise. */
 struct spdy_reader {
-    uint8_t head[12]; /* of a control frame also the first word of its payload */
+    uint8_t head[12]; /* the frame's header, and the first word of a control frame's payload */
     size_t n_head;
-    uint32_t n_payload; /* bytes that were taken */
+    uint32_t n_payload; /* how many bytes of this frame's payload have been read */
 };
 
 /* Take bytes from *in up to the next event. Returns false when the input is used up. */

@@ -1,7 +1,9 @@
 /* status_guard.h - makes the SPDY client of an exec or attach notice a session that breaks off.
  *
- * What        Clients take an empty error stream for success. So that stream gets a space as soon
- *             as it is open. A Status may follow a space, but a space alone is no JSON, and fails.
+ * What        Clients take an empty error stream for success. So the guard inserts a space into
+ *             that stream as soon as it is open. A JSON Status may follow a space. But if the
+ *             session breaks off, the space alone is invalid JSON, and the client reports a
+ *             failure.
  * Callers     forward.c.
  * Thread      its owner's.
  */
@@ -12,7 +14,7 @@
 
 /* Zero-initialise, and set `is_waiting` if the protocol's error stream carries JSON. */
 struct status_guard {
-    bool is_waiting;      /* for the answer to the client's first stream */
+    bool is_waiting;      /* the server has yet to accept the client's first stream */
     uint8_t opening[128]; /* the client's first bytes */
     size_t n_opening;
     struct spdy_reader reader;

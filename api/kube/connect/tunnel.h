@@ -14,22 +14,30 @@
 #include "api/kube/request/request.h"
 
 #define TUNNEL_UPGRADE_LINES "Connection: Upgrade\r\nUpgrade: pintle-tunnel\r\n"
-#define TUNNEL_SPARES_MAX 4u    /* of one node, by different URLs; over: the oldest is closed */
-#define TUNNEL_CALLS_MAX 256u   /* of one node, running or waiting; over: the call fails */
-#define TUNNEL_NODES_MAX 16384u /* over: 429 */
-#define TUNNEL_WAIT_MS 10000u   /* for a node's next spare; then its calls dial the kubelet again */
+/* The most idle connections of one node, which may reach this server by several URLs. Beyond that,
+ * the oldest is closed. */
+#define TUNNEL_SPARES_MAX 4u
+/* The most running or waiting calls to one node. A further call fails. */
+#define TUNNEL_CALLS_MAX 256u
+/* The most nodes with tunnels. A further node's request gets 429. */
+#define TUNNEL_NODES_MAX 16384u
+/* How long calls wait for a node to open its next spare. After that they dial the kubelet directly
+ * again. */
+#define TUNNEL_WAIT_MS 10000u
 
 struct kube_tunnels; /* opaque */
 
 struct kube_tunnels *kube_tunnels_create(struct kube_server *server);
-/* After the connections have been closed. */
+/* Call it after the server's connections have been closed. */
 void kube_tunnels_destroy(struct kube_tunnels **tunnels);
 
-/* Make a spare of a request that has been authenticated as `node`, and answer 101. The answer is
- * 204 if it comes from its parameter `address`, because the server can then dial the node. A spare
- * replaces the one with the same parameter `via`. */
+/* Turns the connection of a request that is authenticated as `node` into a spare, and answers 101.
+ * If the request comes from the address in its query parameter `address`, the answer is 204
+ * instead, because the server can then dial the node. A spare replaces an earlier one with the same
+ * query parameter `via`. */
 struct kube_status *kube_tunnel_accept(struct kube_request *r, const char *node);
-/* For fetch_request.proxy, in `a`; NULL if the node has no tunnel. */
+/* Returns a value for fetch_request.proxy that routes a call through the node's tunnel, allocated
+ * in `a`. Returns NULL if the node has no tunnel. */
 const struct fetch_proxy *kube_tunnel_to(struct kube_tunnels *tunnels, struct arena *a,
                                          const char *node);
 

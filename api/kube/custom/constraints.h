@@ -21,12 +21,14 @@
 #define X_MAP_TYPE "x-kubernetes-map-type"
 #define X_VALIDATIONS "x-kubernetes-validations"
 
-/* JSON that defaults may add to one object. An object that needs more is too large to store. */
+/* The most bytes of JSON that defaults may add to one object. An object that needs more is too
+ * large to store. */
 #define CUSTOM_DEFAULT_BYTES_MAX (3 << 20)
-/* The work and the memory of validating one object; past them it is refused. */
+/* The limits for the work and the memory of validating one object. An object that exceeds one is
+ * refused. */
 #define CUSTOM_STEPS_MAX REGEX_STEPS_MAX
 #define CUSTOM_SCRATCH_BYTES_MAX ((size_t)64 << 20)
-/* One compiled schema; past it the definition is refused. */
+/* The most memory for one compiled schema. A definition that needs more is refused. */
 #define CUSTOM_SCHEMA_BYTES_MAX ((size_t)64 << 20)
 
 enum junctor { JUNCTOR_ANY_OF, JUNCTOR_ONE_OF, JUNCTOR_ALL_OF, JUNCTOR_NOT, JUNCTOR_COUNT };
@@ -36,7 +38,7 @@ struct kube_constraints {
     struct kube_type type;
     const struct val *source; /* the JSONSchemaProps */
     const char *json_type;    /* "object", "integer,string", or "" for any */
-    const char *format;       /* "" unless it is known for the type */
+    const char *format;       /* the schema's `format`; "" if Kubernetes ignores it for this type */
     kube_format_fn *format_test;
     const struct kube_regex *pattern;
     const char *pattern_error;
@@ -45,22 +47,25 @@ struct kube_constraints {
     size_t default_bytes;
     const struct custom_validations *validations; /* may be NULL */
 
-    /* By the index of type.fields. NULL for apiVersion, kind and metadata, unless declared. */
+    /* The schema of each property, in the order of type.fields. The entries for apiVersion, kind
+     * and metadata are NULL unless the schema declares them. */
     const struct kube_constraints **properties;
     const struct kube_constraints *items, *additional;
-    const struct kube_constraints *junctors[JUNCTOR_COUNT]; /* each a chain through `next` */
+    /* The schemas under anyOf, oneOf, allOf and not. Each array element starts a list that is
+     * linked by `next`. */
+    const struct kube_constraints *junctors[JUNCTOR_COUNT];
     const struct kube_constraints *next;
     const uint32_t *defaulted; /* indexes of the properties that have a default */
     uint32_t n_defaulted;
 
     bool nullable, preserves;
-    bool is_resource;     /* the root or an embedded resource */
+    bool is_resource;     /* this node is the root or an embedded resource */
     bool has_additional;  /* additionalProperties is given, perhaps as a boolean */
-    bool has_keywords;    /* it limits values by more than their type */
-    bool has_defaults;    /* here or below */
-    bool has_lists;       /* of the type set or map, here or below */
-    bool has_embedded;    /* here or below */
-    bool has_validations; /* here or below */
+    bool has_keywords;    /* the schema has keywords beyond type and structure, such as `enum` */
+    bool has_defaults;    /* this node or one below it has a default */
+    bool has_lists;       /* this node or one below it is a list of the type set or map */
+    bool has_embedded;    /* this node or one below it is an embedded resource */
+    bool has_validations; /* this node or one below it has x-kubernetes-validations */
 };
 
 /* Compile a normalized JSONSchemaProps as the root of an object. Any schema compiles. */
@@ -70,7 +75,8 @@ const struct kube_constraints *custom_property(const struct kube_constraints *s,
 /* The schema of a child of the list or map `parent`, or NULL. */
 const struct kube_constraints *custom_child(const struct kube_constraints *s,
                                             const struct val *parent, const struct val *child);
-/* Unknown formats are ignored. */
+/* Whether Kubernetes validates `format` for this JSON type. An unknown format is no error, and is
+ * ignored. */
 bool custom_format_is_known(const char *json_type, const char *format);
 /* Is it apiVersion, kind or metadata? */
 bool custom_is_standard_field(const char *key);
@@ -83,7 +89,8 @@ void custom_drop_nulls(const struct kube_constraints *s, struct val *v);
 /* Normalize the metadata of the resources at and below `v`. Returns NULL, or the error. */
 MUST_CHECK const char *custom_normalize_metadata(struct arena *a, const struct kube_constraints *s,
                                                  struct val *v, struct val *findings);
-/* The same for a stored object: what is malformed is dropped. */
+/* As custom_normalize_metadata, but for a stored object: malformed metadata is dropped, and is no
+ * error. */
 void custom_repair_metadata(struct arena *a, const struct kube_constraints *s, struct val *v);
 void custom_apply_defaults(struct arena *a, const struct kube_constraints *s, struct val *v);
 
@@ -108,13 +115,16 @@ bool custom_is_unchanged(const struct check *c, const struct kube_constraints *s
 void custom_check_value(const struct check *c, const struct kube_constraints *s, int64_t *budget);
 /* Check that lists of the type set or map have no duplicates, unless the stored value has some. */
 void custom_check_lists(const struct check *c, const struct kube_constraints *s);
-/* Check apiVersion, kind and metadata: of one resource, or of those embedded below the cursor. */
+/* These check apiVersion, kind and metadata. The first does so for the resource at the cursor, and
+ * the second for all resources that are embedded below it. */
 void custom_check_resource(const struct check *c);
 void custom_check_embedded(const struct check *c, const struct kube_constraints *s);
-/* A name whose errors are joined into one cause. With `mixed_case` it is lowered first. */
+/* Checks the name at `path`, and reports all its errors as one cause. With `mixed_case` the name is
+ * converted to lower case first. */
 bool custom_check_name(const struct check *c, const char *path, enum name_format format,
                        bool mixed_case);
-/* Drop the causes that were added since `before` was copied from the change. */
+/* Drops the validation errors that were added since the caller saved c->change->causes as
+ * `before`. */
 void custom_forget_causes(const struct check *c, struct kube_causes before);
 
 #endif

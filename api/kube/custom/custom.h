@@ -4,7 +4,8 @@
  *             registry. In the background it accepts their names, and deletes the objects of a
  *             definition that is being deleted.
  * Callers     api/kube/serve.
- * Thread      each loop has the component. Only the primary's has the view and the background work.
+ * Thread      each loop has the component. Only the primary loop watches the definitions and does
+ *             the background work.
  * Invariants  A change to a definition through this server is in effect for later requests.
  */
 #ifndef API_KUBE_CUSTOM_CUSTOM_H
@@ -23,7 +24,8 @@ void kube_definitions_destroy(struct kube_definitions **definitions);
 struct kube_status *kube_definitions_await(struct kube_request *r);
 /* Fails with 500 if the definition of the request's resource is stored in an unknown version. */
 struct kube_status *kube_definitions_require(struct kube_request *r);
-/* The same for any definition. The details have its name. */
+/* Fails with 500 if any definition is stored in an unknown version. The failure's details name
+ * it. */
 struct kube_status *kube_definitions_require_all(struct kube_request *r);
 
 #endif

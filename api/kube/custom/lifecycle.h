@@ -12,8 +12,9 @@
 
 #define CUSTOM_CLEANUP_FINALIZER "customresourcecleanup.apiextensions.k8s.io"
 
-/* A version that is built in hides the version of a definition with this condition. Earlier releases
- * served both, so a definition whose names they have accepted does not get it. */
+/* The condition of a definition whose group the server also has built in. With it, a built-in
+ * version hides the definition's version of the same name. Earlier releases served both, so a
+ * definition whose names are already accepted does not get the condition. */
 #define CUSTOM_BUILT_IN_CONDITION "BuiltInGroup"
 
 /* A quick test that custom_update_status would change nothing. */
@@ -23,7 +24,8 @@ void custom_claim_names(struct dict *taken, const struct val *object);
 /* Accept the names that no other definition of the group has taken, and set the conditions. */
 void custom_update_status(struct arena *a, struct val *object, const struct dict *taken,
                           int64_t now_us);
-/* Test, and set or remove, the condition NonStructuralSchema. */
+/* The first tests whether the object's condition NonStructuralSchema is as `wanted`. The second
+ * sets or removes the condition to make it so. */
 bool custom_shows_structure(const struct val *object, const struct custom_structure *wanted);
 void custom_update_structure(struct arena *a, struct val *object,
                              const struct custom_structure *wanted, int64_t now_us);
@@ -31,8 +33,8 @@ void custom_update_structure(struct arena *a, struct val *object,
 void custom_update_cleanup(struct arena *a, struct val *object, bool done, int64_t now_us);
 
 struct custom_sweep {
-    size_t n_changed; /* deleted, or marked for deletion */
-    size_t n_waiting; /* for their finalizers */
+    size_t n_changed; /* objects that were deleted, or marked for deletion */
+    size_t n_waiting; /* objects that still wait for their finalizers */
 };
 
 /* Delete a batch of the objects of `stored`. It suspends the request's task.

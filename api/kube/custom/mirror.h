@@ -15,7 +15,7 @@ struct custom_set;    /* opaque */
 struct custom_mirror; /* opaque */
 
 struct custom_set *custom_set_create(void);
-/* After its mirrors. */
+/* Call it after all mirrors of the set have been destroyed. */
 void custom_set_destroy(struct custom_set **set);
 const struct custom_servers *custom_set_servers(const struct custom_set *set);
 /* NULL when no definition of this name is installed. */
@@ -27,7 +27,7 @@ void custom_set_replace(struct custom_set *set, struct custom_definition *old,
 void custom_set_terminate(struct custom_set *set, struct custom_definition *d);
 
 struct custom_mirror *custom_mirror_create(struct custom_set *set, struct kube_server *server);
-/* After every task has returned. */
+/* Call it after every task of the mirror's loop has returned. */
 void custom_mirror_destroy(struct custom_mirror **mirror);
 /* Apply the changes so far. It never suspends, and costs one atomic load if there are none. */
 void custom_mirror_update(struct custom_mirror *mirror);

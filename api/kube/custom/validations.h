@@ -14,29 +14,34 @@
 enum { CUSTOM_SELF, CUSTOM_OLD_SELF };
 
 struct custom_rule {
-    const struct val *source;          /* the ValidationRule */
-    const struct cel_program *test;    /* its `error` is upstream's whole message */
-    const struct cel_program *message; /* likewise; may be NULL */
-    const char *field;                 /* fieldPath as causes show it; NULL when it is invalid */
+    const struct val *source; /* the ValidationRule */
+    /* The compiled `rule`. If it did not compile, its `error` is upstream's complete message. */
+    const struct cel_program *test;
+    /* The compiled messageExpression, with errors as in `test`. It is NULL if the rule has none. */
+    const struct cel_program *message;
+    const char *field; /* the rule's fieldPath, as errors print it; NULL if invalid */
 };
 
 /* The rules of one node of a schema. */
 struct custom_validations {
-    const struct cel_type *self; /* NULL when the schema gives no type */
+    const struct cel_type *self; /* the CEL type of `self`; NULL when the schema gives no type */
     size_t n;
     struct custom_rule rules[];
 };
 
-/* The `rule` or the `messageExpression` of a ValidationRule. `is_strict` is as in cel_environment. */
+/* Compiles the `rule` of a ValidationRule, or with `is_message` its `messageExpression`.
+ * `is_strict` is as in cel_environment. */
 const struct cel_program *custom_compile_rule(struct arena *a, const struct cel_type *self,
                                               const struct val *rule, bool is_message,
                                               bool is_strict);
-/* NULL when the node has no rules. Its children are compiled. `types` is as for
- * cel_type_of_schema, and the result is in its arena. */
+/* Compiles the rules of the schema node `s`, whose children must be compiled already. Returns NULL
+ * if it has no rules. `types` is the table of known types for cel_type_of_schema, and the result is
+ * in that table's arena. */
 const struct custom_validations *custom_compile_validations(struct dict *types,
                                                             const struct kube_constraints *s);
-/* Check the rules of a whole schema, at which the cursor stands. `excused` starts zeroed, and is
- * shared by the versions of a definition. */
+/* Validates the rules of the whole schema at the cursor. `excused` collects the expressions that
+ * fail in the stored definition too, which an update may keep. It starts zeroed, and is shared by
+ * the versions of a definition. */
 void custom_check_validations(const struct check *c, const struct kube_constraints *s,
                               struct dict *excused);
 /* Apply the rules at and below the cursor. `run` starts zeroed, and counts the cost. */

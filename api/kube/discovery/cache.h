@@ -12,10 +12,12 @@
 #include "api/kube/discovery/discovery.h"
 #include "api/kube/discovery/document.h"
 
-#define DOCUMENTS_BYTES_MAX ((size_t)64 << 20) /* over: the least recently used ones are dropped */
-#define DOCUMENT_IDLE_MS 600000u               /* then it is dropped */
+/* When the cached documents take more memory, the least recently used ones are dropped. */
+#define DOCUMENTS_BYTES_MAX ((size_t)64 << 20)
+#define DOCUMENT_IDLE_MS 600000u /* a document that is unused for so long is dropped */
 
-/* Runs on a worker thread. `previous` is the cached version of the same name, or NULL. */
+/* Builds a document, on a worker thread. `previous` is the cached version of the same name, or
+ * NULL. */
 typedef struct document *document_builder(const struct served *served,
                                           const struct document *previous, const void *arg);
 
@@ -27,15 +29,17 @@ struct document_order {
     const void *arg;
 };
 
-/* What the request's loop serves now. The result is in the request's arena. It lacks the resources
- * until a build needs them, so the caller must not suspend before document_get. */
+/* Takes a snapshot of what the request's loop serves, in the request's arena. Its list of resources
+ * is filled in only when a document has to be built, so the caller must not suspend before
+ * document_get. */
 struct served *served_take(struct kube_request *r);
 void served_release(struct served **served);
 
 /* A reference to the document. It suspends if that has to be built. */
 struct document *document_get(struct kube_request *r, struct served *served,
                               const struct document_order *order);
-/* The same for a reply without compression. A large document's text is cached too, if it fits. */
+/* As document_get, for a reply without compression. A large document's uncompressed text is then
+ * cached too, if it fits. */
 struct document *document_get_text(struct kube_request *r, struct served *served,
                                    const struct document_order *order);
 

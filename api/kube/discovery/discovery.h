@@ -3,7 +3,8 @@
  * What        /api, /apis, their groups and versions, aggregated discovery, and OpenAPI v2 and v3.
  *             A document is built on its first request and then cached (cache.h).
  * Callers     api/kube/serve.
- * Thread      each loop has the component. The documents and the APIServices are the primary's.
+ * Thread      each loop has the component. The cached documents and the APIServices belong to the
+ *             primary loop.
  */
 #ifndef API_KUBE_DISCOVERY_DISCOVERY_H
 #define API_KUBE_DISCOVERY_DISCOVERY_H
@@ -17,11 +18,12 @@
 struct kube_discovery *kube_discovery_create(struct kube_server *server);
 void kube_discovery_destroy(struct kube_discovery **discovery);
 
-/* Any method on /api, /api/VERSION, /apis, /apis/GROUP and /apis/GROUP/VERSION.
- * `unreadable` is "", or names a definition or an APIService whose resources are unknown. The
- * aggregated form lists it as stale, so that a deleted namespace waits for them. */
+/* Handles any method on /api, /api/VERSION, /apis, /apis/GROUP and /apis/GROUP/VERSION.
+ * `unreadable` is "", or names a CRD or an APIService that cannot be read, so that its resources
+ * are unknown. Aggregated discovery lists it as stale, so that the deletion of a namespace waits
+ * for those resources. */
 struct kube_status *kube_discovery_serve(struct kube_request *r, const char *unreadable);
-/* Any method on a path below /openapi. */
+/* Handles any method on a path below /openapi. */
 struct kube_status *kube_openapi_serve(struct kube_request *r);
 /* Append the paths of these documents to the list `paths`, for the index at "/". */
 void kube_discovery_paths(struct kube_request *r, struct val *paths);

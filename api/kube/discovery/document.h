@@ -12,42 +12,47 @@
 #include "api/kube/schema/resource.h"
 #include "base/dict.h"
 
-#define DOCUMENT_TEXT_BYTES_MAX ((size_t)4 << 20) /* over: a joined one is kept only compressed */
+/* A document that is joined from parts is kept only in compressed form if its text is longer. */
+#define DOCUMENT_TEXT_BYTES_MAX ((size_t)4 << 20)
 
 /* What a server serves at one moment. Any thread may read it. */
 struct served {
-    const struct kube_resource **resources; /* refs, in the registry's order; none is hidden */
+    /* References to the served resources, in the registry's order, without those that an aggregated
+     * server hides. */
+    const struct kube_resource **resources;
     size_t n_resources;
     const struct val *services; /* see kube_discovery_set_services; may be NULL */
-    uint64_t fingerprint;       /* of all that documents show of both */
-    struct services *holder;    /* private */
+    uint64_t fingerprint;    /* a hash of all that documents show of `resources` and `services` */
+    struct services *holder; /* private */
 };
 
 struct document {
     _Atomic unsigned refs;
     struct buf *gzip; /* ref; NULL if it is never sent compressed */
     struct buf *text; /* ref; may be NULL */
-    size_t len;       /* of the text */
-    uint64_t hash;    /* of the text; only from document_of_text */
-    /* What the builder wants to reuse for the next version, or has made in place of a text. */
+    size_t len;       /* the length of the uncompressed text */
+    uint64_t hash;    /* the hash of the text; only document_of_text sets it */
+    /* In `arena` and `parts`, the builder keeps what it can reuse for the document's next version,
+     * or what it has made in place of a text. */
     struct arena *arena; /* owned; holds this struct too */
     struct dict parts;
 };
 
-/* With one reference, and no content. */
+/* Creates a document with one reference and no content. */
 struct document *document_create(void);
-/* Give it the content of the packer's file. */
+/* Makes the gzip file that `packer` has assembled the content of the document. */
 void document_finish(struct document *document, struct packer *packer);
-/* A new buffer with the text. */
+/* Returns a new buffer with the document's uncompressed text. */
 struct buf *document_unpack(const struct document *document);
-/* It is kept as text too, whatever its size. */
+/* Creates a document from `text`. It keeps the uncompressed text too, whatever its size. */
 struct document *document_of_text(struct slice text);
 struct document *document_ref(struct document *document);
 void document_unref(struct document **document);
-/* The memory that it holds. */
+/* Returns the bytes of memory that the document holds. */
 size_t document_bytes(const struct document *document);
 
-/* Answer 200, compressed if that is allowed and accepted. It may suspend. */
+/* Answers 200 with the document, in gzip if `may_compress` is set and the client accepts that. It
+ * may suspend. */
 void document_reply(struct kube_request *r, const struct document *document,
                     const char *content_type, bool may_compress);
 

@@ -14,13 +14,15 @@ struct listed_version {
     const char *group, *version;
     int64_t group_priority; /* the highest that a version of the group asks for */
     int64_t version_priority;
-    /* Its owner: another server with this APIVersionDiscovery, or else these resources. */
+    /* If an aggregated server serves this version, `remote` is its APIVersionDiscovery. Otherwise
+     * this server does, and `resources` lists what it has. */
     const struct val *remote;
     const struct kube_resource *const *resources;
     size_t n_resources;
 };
 
-/* The versions of a group are adjacent, the preferred one first. They point into `served`. */
+/* Returns an array of the *n served versions, which point into `served`. The versions of a group
+ * are adjacent, the preferred one first. */
 const struct listed_version *groups_list(struct arena *a, const struct served *served, size_t *n);
 
 #endif

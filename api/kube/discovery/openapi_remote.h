@@ -11,7 +11,8 @@
 
 #include "api/kube/discovery/openapi.h"
 
-/* Of the copies of a document's shared parameters; over: the document is refused. */
+/* The most bytes that copying a document's shared parameters to where they are used may add. A
+ * document that needs more is refused. */
 #define OPENAPI_PARAMETER_BYTES_MAX ((size_t)4 << 20)
 
 /* Set *excerpt to JSON with the members "paths" and "definitions". `document` may be any bytes.

@@ -13,15 +13,17 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/schema.h"
 
-/* The body of an update: `live` with the fields of `config`, and without those that `config` sets to
- * null or that only an earlier apply by `manager` or kubectl has named. */
+/* Returns the body for an update: `live` with the fields of `config` merged in. It lacks the fields
+ * that `config` sets to null, and those that an earlier apply by `manager` or kubectl named and
+ * `config` no longer does. */
 struct val *fields_merge_client_side(struct arena *a, const struct kube_type *type,
                                      const char *manager, const struct val *live,
                                      const struct val *config);
 
-/* A merge patch that leaves `manager` with one entry, that of an apply; NULL if none is needed.
- * With `config` and `type`, the entry has the fields of `config`. Otherwise it has all that the
- * manager has applied or updated, where a Secret's stringData counts as its data. */
+/* Returns a merge patch that leaves `manager` with a single entry in managedFields, of the
+ * operation Apply. Returns NULL if none is needed. With `config` and `type`, the entry has the
+ * fields of `config`. Otherwise it has all that the manager has applied or updated, where a
+ * Secret's stringData counts as its data. */
 struct val *fields_record_as_applied(struct arena *a, const struct kube_type *type,
                                      const char *manager, const struct val *live,
                                      const struct val *config);

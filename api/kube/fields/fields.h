@@ -15,21 +15,24 @@
 #include "api/kube/object/status.h"
 #include "api/kube/schema/resource.h"
 
-#define FIELDS_UPDATERS_MAX 10u /* older ones are merged into "ancient-changes" */
-#define FIELDS_OWNERS_MAX 1000u /* entries of one object; a write that adds more gets 413 */
+/* The most managedFields entries with the operation Update. Older ones are merged into the manager
+ * "ancient-changes". */
+#define FIELDS_UPDATERS_MAX 10u
+/* The most managedFields entries of one object. A write that adds more gets 413. */
+#define FIELDS_OWNERS_MAX 1000u
 
 /* The author of one write. */
 struct fields_writer {
     struct arena *arena;
     const struct kube_resource *resource;
     const char *subresource;      /* "" for the object itself */
-    const char *api_version;      /* of the objects that are passed */
-    const struct kube_type *type; /* likewise */
+    const char *api_version;      /* the version of the objects that are passed with this writer */
+    const struct kube_type *type; /* the type of those objects */
     const char *manager;
     int64_t now_us;
 
-    /* Optional, for managers that used another version. `type_of` gives NULL for one that the
-     * resource lacks. `convert` changes the object in place. */
+    /* These optional callbacks serve managers that wrote in another API version. `type_of` returns
+     * NULL for a version that the resource lacks. `convert` changes the object in place. */
     const struct kube_type *(*type_of)(void *arg, const char *api_version);
     struct kube_status *(*convert)(void *arg, struct val *object, const char *from, const char *to);
     void *arg;
@@ -40,9 +43,9 @@ struct fields_writer {
 struct kube_status *fields_update(const struct fields_writer *writer, const struct val *old,
                                   struct val *object);
 
-/* Apply `config` to `live`, which has its always-printed fields and is used up. *out has its
- * managedFields and is not normalized.
- * Errors: 400; 409 for conflicts; 413; 500 when `config` does not fit the type. */
+/* Does a server-side apply of `config` to `live`. `live` must include the fields that JSON always
+ * prints, and cannot be used afterwards. The result *out has its managedFields and is not
+ * normalized. Errors: 400; 409 for conflicts; 413; 500 when `config` does not fit the type. */
 struct kube_status *fields_apply(const struct fields_writer *writer, struct val *live,
                                  const struct val *config, bool force, struct val **out);
 
@@ -51,23 +54,27 @@ struct kube_status *fields_apply(const struct fields_writer *writer, struct val 
 MUST_CHECK const char *fields_mutate(struct arena *a, const struct kube_type *type,
                                      struct val *live, const struct val *config);
 
-/* When `object` differs from `old` only in the times of its managers, restore these. */
+/* If `object` differs from `old` only in the timestamps in managedFields, restores the old
+ * timestamps, so that the write changes nothing. */
 void fields_keep_times(struct arena *a, const struct kube_type *type, const struct val *old,
                        struct val *object);
 
-/* Where each version keeps the replicas. `of` gives NULL for a version without a Scale. */
+/* `of` returns the path of the replicas field in an API version, or NULL if that version has no
+ * scale subresource. */
 struct fields_scale_paths {
     const char *(*of)(void *arg, const char *api_version);
     void *arg;
 };
 
-/* Give `scale` the owners of the replicas of `object`, and carry their changes back. */
+/* The first copies the managers of the object's replicas field into the managedFields of `scale`.
+ * The second carries changes of those managers back to `object`. */
 void fields_to_scale(struct arena *a, const struct val *object,
                      const struct fields_scale_paths *paths, struct val *scale);
 void fields_from_scale(struct arena *a, const struct val *scale,
                        const struct fields_scale_paths *paths, struct val *object);
 
-/* For messages: "apps/v1, Kind=Deployment", and the same behind "namespace/name; ". */
+/* These describe an object for error messages. The first gives "apps/v1, Kind=Deployment", and the
+ * second puts "namespace/name; " before that. */
 const char *fields_kind_text(struct arena *a, const struct val *object);
 const char *fields_object_text(struct arena *a, const struct val *object);
 

@@ -18,18 +18,22 @@
 
 enum fields_grain { GRAIN_WHOLE, GRAIN_MEMBERS, GRAIN_ELEMENTS };
 
-/* How `v` is taken apart. Empty and absent values are whole. */
+/* Whether `v` is owned as a whole, member by member, or element by element. Empty and absent values
+ * count as a whole. */
 enum fields_grain fields_grain_of(const struct kube_type *type, const struct val *v);
-/* The step of a set that names `element` in a list of the type `list`. */
+/* Returns the FieldsV1 key, such as k:{"name":"web"}, that names `element` in a list of the type
+ * `list`. Such a key is called a step (fieldset.h). */
 struct slice fields_element_step(struct arena *a, const struct kube_type *list,
                                  const struct val *element);
-/* The elements by their steps. Elements with the same step become one list, which is whole. */
+/* Indexes a list's elements by their FieldsV1 keys. Elements with the same key are gathered into
+ * one list, which is owned as a whole. */
 struct dict fields_index_elements(struct arena *a, const struct kube_type *type,
                                   const struct val *list);
-/* The fields that a configuration names. */
+/* Returns the set of the fields that an applied configuration sets. */
 const struct val *fields_named_by(struct arena *a, const struct kube_type *type,
                                   const struct val *config);
-/* `set` without the steps into values that have become atomic since it was recorded. */
+/* Returns `set` without the paths that lead into values which the schema has made atomic since the
+ * set was recorded. */
 const struct val *fields_fit_to_type(struct arena *a, const struct kube_type *type,
                                      const struct val *set);
 
@@ -46,7 +50,8 @@ struct fields_delta {
     const struct val *removed;
 };
 
-/* In `normalized` trees an absent field stands for what would be printed for it. */
+/* Returns the fields that differ between two objects. If `normalized` is set, an absent field
+ * counts as the zero value or null that JSON would print for it. */
 struct fields_delta fields_compare(struct arena *a, const struct kube_type *type,
                                    const struct val *before, const struct val *after,
                                    bool normalized);
@@ -77,12 +82,14 @@ struct owners {
     size_t n, capacity;
 };
 
-/* The owners of `object`. Malformed entries give no owners at all. */
+/* Parses the managedFields of `object`. If any entry is malformed, the result is empty. */
 struct owners owners_read(struct arena *a, const struct val *object);
-/* Set managedFields, in upstream's order and without the owners of nothing. */
+/* Writes `owners` as the managedFields of `object`, in upstream's order. Entries that own no field
+ * are left out. */
 void owners_write(struct arena *a, struct owners *owners, struct val *object);
 struct owner *owners_append(struct arena *a, struct owners *owners, struct owner owner);
-/* The entry with the identity of `wanted`. A missing one is added without fields. */
+/* Returns the entry with the manager, operation and subresource of `wanted`, and for an Update also
+ * its API version. If there is none, it adds one without fields. */
 struct owner *owners_ensure(struct arena *a, struct owners *owners, struct owner wanted);
 /* Merge the oldest updaters until FIELDS_UPDATERS_MAX are left. */
 void owners_cap(struct arena *a, struct owners *owners);
@@ -100,11 +107,12 @@ struct kube_status *fields_prune_applied(const struct fields_writer *writer,
 
 /* --- update.c --- */
 
-/* The entry of the writer, without fields and time. */
+/* Returns a managedFields entry for the writer, with no fields and no time yet. */
 struct owner fields_owner_of(const struct fields_writer *writer, bool applies);
 /* The part of `set` that a write to the writer's subresource can own. */
 const struct val *fields_ownable(const struct fields_writer *writer, const struct val *set);
-/* The type of another version; NULL when no conversion is needed or possible. */
+/* Returns the resource's type in `api_version`. Returns NULL if no conversion to that version is
+ * needed or possible. */
 const struct kube_type *fields_other_type(const struct fields_writer *writer,
                                           const char *api_version);
 /* Forget the owners of built-in versions that are not served, and fit those of a custom resource

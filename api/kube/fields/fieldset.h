@@ -26,8 +26,9 @@ struct slice fieldset_name(const struct val *step);
 /* Sort a FieldsV1 from outside, and drop steps of unknown sorts. False when it is malformed. */
 bool fieldset_accept(struct val *set);
 
-/* Building: start with NULL, add each step once, and finish. A NULL `below` adds nothing.
- * `step` ends with a NUL and is borrowed. */
+/* To build a set, start with *set as NULL, add each step once, and call fieldset_finish. `below` is
+ * the set under the step, and if it is NULL nothing is added. `step` ends with a NUL and is
+ * borrowed. */
 void fieldset_add(struct arena *a, struct val **set, struct slice step, const struct val *below);
 void fieldset_add_field(struct arena *a, struct val **set, struct slice name,
                         const struct val *below);

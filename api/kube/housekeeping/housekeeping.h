@@ -17,9 +17,11 @@ struct kube_housekeeping_config {
     bool rbac;                       /* RBAC is in --authorization-mode */
     bool endpoints;                  /* --endpoint-reconciler-type is not "none" */
     bool resource_metrics;           /* --resource-metrics */
-    bool replaces_service_cidr;      /* at the start, if it has other ranges than the server */
-    uint16_t service_node_port;      /* --kubernetes-service-node-port; 0: none */
-    /* Published for extension API servers. */
+    /* Whether the default ServiceCIDR is replaced at the start, if its ranges differ from the
+     * server's. Otherwise that only causes a warning. */
+    bool replaces_service_cidr;
+    uint16_t service_node_port; /* --kubernetes-service-node-port; 0: none */
+    /* The following settings are published in a ConfigMap, for extension API servers. */
     const char *client_ca_file;
     const char *requestheader_client_ca_file;
     const char *const *requestheader_allowed_names;
@@ -34,13 +36,15 @@ struct kube_housekeeping *kube_housekeeping_create(struct kube_server *server,
                                                    const struct kube_housekeeping_config *config);
 void kube_housekeeping_destroy(struct kube_housekeeping **housekeeping);
 
-/* The bootstrap objects exist: a condition of /readyz and /healthz. */
+/* Whether the objects that every cluster has exist by now. /readyz and /healthz fail until they
+ * do. */
 bool kube_housekeeping_ready(const struct kube_housekeeping *housekeeping);
 /* Shutdown begins: leave the endpoints of the `kubernetes` service while still serving.
  * It has an effect only on the primary loop. */
 void kube_housekeeping_withdraw(struct kube_housekeeping *housekeeping);
-/* Take another server out of those endpoints before its lease ends. If it runs, it enters them again
- * at its next pass. Returns NULL, or the error in `a`. */
+/* Takes the server at `address` out of the endpoints of the `kubernetes` service before its lease
+ * ends. If that server still runs, it adds itself again at its next pass. Returns NULL, or the
+ * error in `a`. */
 MUST_CHECK const char *kube_housekeeping_drop_server(struct kube_housekeeping *housekeeping,
                                                      struct task *task, struct arena *a,
                                                      const char *address);

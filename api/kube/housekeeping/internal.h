@@ -16,19 +16,22 @@
 
 /* What periodic tasks remember between passes. */
 struct housekeeping_memory {
-    char holder_uid[KUBE_UID_BYTES]; /* of the identity lease */
+    char holder_uid[KUBE_UID_BYTES]; /* the UID in the holder of this server's identity Lease */
     bool announced;                  /* the store or the endpoints may still name this server */
-    int64_t master_lease;            /* of that key; 0: not known */
-    bool withdrawn;                  /* shutdown has begun */
-    uint64_t withdrawal_began_ms;    /* the first attempt to delete that key; 0: none yet */
+    /* The store's lease on the key that announces this server as an endpoint of the `kubernetes`
+     * service. It is 0 if not known. */
+    int64_t master_lease;
+    bool withdrawn; /* shutdown has begun */
+    /* When the shutdown first tried to delete that announcing key, or 0 if it has not yet. */
+    uint64_t withdrawal_began_ms;
     struct compaction {
-        int64_t version;  /* of compact_rev_key, at the last pass */
-        int64_t revision; /* of the store, at the last pass */
+        int64_t version;  /* the version of the store's key compact_rev_key at the last pass */
+        int64_t revision; /* the store's revision at the last pass */
     } compactions[1 + STORAGE_OVERRIDES_MAX];
 };
 
 struct housekeeping_pass {
-    struct kube_request *r; /* of the server's own user */
+    struct kube_request *r; /* a request that acts as the server's own user */
     const struct kube_housekeeping_config *config;
     struct housekeeping_memory *memory;
     bool first; /* no pass of this periodic task has succeeded yet */
@@ -36,7 +39,7 @@ struct housekeeping_pass {
 
 typedef struct kube_status *housekeeping_fn(const struct housekeeping_pass *pass);
 
-/* bootstrap.c: the objects in objects/. */
+/* bootstrap.c: these create the default objects that the folder objects/ defines. */
 housekeeping_fn housekeeping_namespaces, housekeeping_priority_classes, housekeeping_api_services,
     housekeeping_cluster_roles, housekeeping_cluster_role_bindings, housekeeping_roles,
     housekeeping_role_bindings, housekeeping_priority_levels, housekeeping_flow_schemas;
@@ -61,7 +64,8 @@ housekeeping_fn housekeeping_compact;
  * that the object has to be deleted and created again. */
 typedef bool housekeeping_merge(struct arena *a, struct val *current, const struct val *wanted);
 
-/* Create `wanted`, or merge it into the existing object. A NULL `merge` leaves that alone. */
+/* Creates `wanted`, or merges it into the existing object. If `merge` is NULL, an existing object
+ * stays as it is. */
 struct kube_status *housekeeping_ensure(struct kube_request *r,
                                         const struct kube_resource *resource,
                                         const struct val *wanted, housekeeping_merge *merge);
@@ -81,7 +85,8 @@ typedef struct kube_status *housekeeping_visit(struct kube_request *r, const str
 struct kube_status *housekeeping_each(struct kube_request *r, const struct val *items,
                                       housekeeping_visit *visit, const void *arg);
 
-/* The tree of YAML that is part of the program. Arguments must not be users' text. */
+/* Parses a printf-formatted YAML literal. The arguments are not escaped, so they must not come from
+ * users. */
 struct val *housekeeping_yaml(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Copy the members of the map at `path` that `to` lacks. */
 void housekeeping_add_members(struct arena *a, struct val *to, const struct val *from,
@@ -90,7 +95,7 @@ void housekeeping_add_members(struct arena *a, struct val *to, const struct val 
 void housekeeping_add_elements(struct arena *a, struct val *to, const struct val *from,
                                const char *path);
 
-/* A call of the store for keys that are no objects. */
+/* A direct call of the store, for keys that hold no Kubernetes object. */
 struct housekeeping_store_call {
     struct store_call call;
     bool done;
@@ -98,7 +103,8 @@ struct housekeeping_store_call {
 /* Prepare `wait`, which is zero or was used before, for one operation. */
 struct store_call *housekeeping_store_begin(struct kube_request *r,
                                             struct housekeeping_store_call *wait);
-/* Suspend until it is done. The caller frees the result with store_call_deinit. */
+/* Suspends the task until the store has answered. The caller frees the result with
+ * store_call_deinit. */
 struct kube_status *housekeeping_store_await(struct kube_request *r,
                                              struct housekeeping_store_call *wait);
 

@@ -11,7 +11,8 @@
 #include "api/kube/request/request.h"
 #include "api/kube/schema/resource.h"
 
-/* Create those of `resource` that are missing. */
+/* Creates the missing split-off objects of `resource`, which is a kind of role or binding, as
+ * copies of the older ones. */
 struct kube_status *housekeeping_rbac_heirs(struct kube_request *r,
                                             const struct kube_resource *resource);
 

@@ -10,7 +10,7 @@
 
 #include "api/kube/object/val.h"
 
-#define CREDENTIAL_CACHE_MAX 4096u /* entries; full: another entry leaves */
+#define CREDENTIAL_CACHE_MAX 4096u /* entries; in a full cache a new one evicts another */
 
 struct credential_digest {
     uint8_t bytes[32];
@@ -18,7 +18,7 @@ struct credential_digest {
 
 struct credential_cache {
     struct dict entries;
-    uint32_t victim; /* the entry that leaves next */
+    uint32_t victim; /* the index of the entry that is evicted next */
     uint32_t swept;  /* where the next sweep begins */
 };
 
@@ -30,8 +30,8 @@ const struct val *credential_cache_get(const struct credential_cache *cache,
 /* Keep a copy of `value`. */
 void credential_cache_put(struct credential_cache *cache, struct credential_digest digest,
                           const struct val *value, uint64_t expires_ms);
-/* Free some entries that had expired by `then_ms`. With one call for each put, expired entries stay
- * fewer than the others. */
+/* Frees some entries that had expired by `then_ms`. If it is called once for each put, the expired
+ * entries stay fewer than the valid ones. */
 void credential_cache_sweep(struct credential_cache *cache, uint64_t then_ms);
 void credential_cache_deinit(struct credential_cache *cache);
 

@@ -23,23 +23,26 @@ struct client_authority; /* opaque */
 MUST_CHECK enum err client_authority_open(const char *path, struct client_authority **out,
                                           struct err_ctx *ec);
 void client_authority_close(struct client_authority **authority);
-/* From now on, count the remaining life of each accepted certificate under upstream's name. */
+/* From now on, records how soon each accepted client certificate expires, in the metric that
+ * upstream has for that. */
 void client_authority_measure(struct client_authority *authority, struct metrics *metrics);
 /* Whether two PEM files have a certificate in common. A file that cannot be read has none. */
 bool client_authority_files_overlap(struct arena *a, const char *path, const char *other_path);
-/* UserInfo in `a`; NULL without an authority or a trusted certificate.
- * Sets *presented when it has seen a certificate, trusted or not. */
+/* Returns the UserInfo of the client's certificate, in `a`. Returns NULL without an authority or a
+ * trusted certificate. Sets *presented when it has seen a certificate, trusted or not. */
 struct val *client_authority_user(struct client_authority *authority, struct arena *a,
                                   const struct http_exchange *exchange, const struct clock *clock,
                                   bool *presented);
-/* The next three accept a NULL authority. The trusted certificate, or NULL; see http/identity.h. */
+/* Returns the client's certificate (http/identity.h) if the authority trusts it, and otherwise
+ * NULL. This function and the next two accept a NULL authority. */
 const struct http_identity *client_authority_identity(const struct client_authority *authority,
                                                       const struct http_exchange *exchange,
                                                       const struct clock *clock);
 /* The SHA-256 of that certificate's public key, in hexadecimal; or NULL. */
 const char *client_authority_key(const struct client_authority *authority, struct arena *a,
                                  const struct http_exchange *exchange, const struct clock *clock);
-/* How often the file's content has changed since it was opened. It is read again when due. */
+/* Returns how often the CA file's content has changed since it was opened. It first reads the file
+ * again, if that is due. */
 uint64_t client_authority_changes(struct client_authority *authority, const struct clock *clock);
 
 /* The UserInfo that a CertificateSigningRequest asks for; NULL when spec.request is malformed. */

@@ -30,7 +30,8 @@ void kube_user_add_extra(struct arena *a, struct val *info, const char *key, con
 
 /* The user name of a service account. */
 const char *kube_account_user(struct arena *a, const char *namespace, const char *name);
-/* Split such a user name. False for other names. */
+/* Splits a service account's user name into its namespace and name. Returns false for other user
+ * names. */
 bool kube_account_split(struct arena *a, const char *user, const char **namespace,
                         const char **name);
 /* The groups of the service accounts of a namespace. */

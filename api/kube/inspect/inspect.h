@@ -21,39 +21,44 @@ enum { ON_HEALTHZ = 1, ON_LIVEZ = 2, ON_READYZ = 4, ON_ALL = 7 };
 struct health_check {
     const char *name;
     unsigned pages; /* a set of ON_ flags */
-    /* NULL, or why it fails. Without a function it passes, since the loop has answered. */
+    /* Returns NULL if the check passes, and otherwise why it fails. If `run` is NULL, the check
+     * always passes: it only shows that the event loop answers. */
     const char *(*run)(void *arg);
-    bool advisory; /* its failure shows on the page, and fails only the check's own path */
+    /* If set, a failure is listed on a page such as /readyz without failing that page. Only the
+     * check's own path, /readyz/NAME, fails. */
+    bool advisory;
 };
 
-/* One of several like checks, such as those of further stores. */
+/* One of several health checks that share a function and differ by an index, such as one for each
+ * additional store. */
 struct health_member {
     struct health_check check;
-    const char *(*run)(void *arg, size_t index); /* in place of check.run */
+    const char *(*run)(void *arg, size_t index); /* is called in place of check.run */
     size_t index;
-    const char *group; /* excluding the check of this name excludes the member too */
+    const char *group; /* ?exclude= with this name excludes the member too */
 };
 
-/* Copied. What it points to is borrowed until kube_inspector_destroy. */
+/* kube_inspector_create copies this struct. What it points to is borrowed until
+ * kube_inspector_destroy. */
 struct kube_inspect_config {
     const char *component; /* upstream's name of the program */
     const struct health_check *checks;
     size_t n_checks;
-    const struct health_member *members; /* they follow the checks */
+    const struct health_member *members; /* they are listed after `checks` */
     size_t n_members;
-    const struct val *flags;  /* map of strings */
+    const struct val *flags;  /* for /flagz: a map from flag names to strings */
     const struct val *config; /* for /configz; NULL: there is no such page */
     struct logger *log;
-    struct metrics *metrics; /* gets kubernetes_build_info */
+    struct metrics *metrics; /* the metric kubernetes_build_info is added to it */
 };
 
 struct inspect_request {
     struct arena *arena; /* for the reply */
     const char *method, *path;
-    const char *query; /* as it came */
+    const char *query; /* the query string, not yet decoded */
     const char *accept;
     struct slice body;
-    void *arg; /* for the checks */
+    void *arg; /* is passed to each health check */
 };
 
 struct inspect_reply {
@@ -66,7 +71,7 @@ struct kube_inspector; /* opaque */
 
 struct kube_inspector *kube_inspector_create(const struct kube_inspect_config *config);
 void kube_inspector_destroy(struct kube_inspector **inspector);
-/* Any other path gets 404. */
+/* Answers a request for one of the pages that this header lists. Any other path gets 404. */
 struct inspect_reply kube_inspect(struct kube_inspector *inspector,
                                   const struct inspect_request *request);
 

@@ -13,7 +13,7 @@
 
 struct kube_inspector {
     struct kube_inspect_config config;
-    struct metrics *indicators; /* owned: /metrics/slis */
+    struct metrics *indicators; /* owned; the metrics that /metrics/slis shows */
     int64_t started_us;
 };
 

@@ -14,18 +14,18 @@
 
 #include "api/kube/object/val.h"
 
-#define JWS_BYTES_MAX 65536u /* a longer text is no token */
-#define JWS_KEYS_MAX 64u     /* in one set; over: ERR_LIMIT */
+#define JWS_BYTES_MAX 65536u /* a longer token is refused as malformed */
+#define JWS_KEYS_MAX 64u     /* keys in one set; adding more fails with ERR_LIMIT */
 
 struct jws_key {
     EVP_PKEY *key; /* owned */
     const struct jwa *algorithm;
-    const char *id; /* from PEM: the SHA-256 of the public key's DER form */
+    const char *id; /* the key ID; for a key from PEM, the SHA-256 of the public key's DER form */
     bool from_set;
-    bool is_unlisted; /* it verifies, but is not published */
+    bool is_unlisted; /* it verifies tokens, but is left out of the published key set */
 };
 
-/* `{0}` is empty. */
+/* A set of keys. A zeroed struct is the empty set. */
 struct jws_keys {
     struct jws_key keys[JWS_KEYS_MAX];
     size_t n;
@@ -61,7 +61,8 @@ bool jws_parse(struct arena *a, struct slice token, struct jws *out);
 bool jws_verify(const struct jws *token, const struct jws_keys *keys);
 /* A new token; NULL when the key cannot sign. */
 const char *jws_sign(struct arena *a, const struct jws_key *key, const struct val *claims);
-/* A signature takes a millisecond or more, twenty times as long as with ES256. */
+/* Whether a signature with this key takes a millisecond or more, which is twenty times as long as
+ * with ES256. */
 bool jws_signs_slowly(const struct jws_key *key);
 
 #endif

@@ -12,27 +12,30 @@
 #include "api/kube/object/val.h"
 
 struct kubeconfig {
-    const char *server;              /* a URL without a final slash */
-    const char *token, *token_file;  /* may be NULL */
-    const char *headers;             /* lines for a password and for impersonation; may be NULL */
+    const char *server;             /* a URL without a final slash */
+    const char *token, *token_file; /* may be NULL */
+    /* HTTP header lines for a password and for impersonation, or NULL if there are none. */
+    const char *headers;
     const char *proxy_url;           /* may be NULL */
-    const struct fetch_proxy *proxy; /* of that URL */
+    const struct fetch_proxy *proxy; /* the parsed form of `proxy_url` */
     struct fetch_config tls;
-    const struct val *plugin;          /* an ExecConfig; NULL if there are other credentials */
-    const struct val *plugin_settings; /* the cluster's extension for it; may be NULL */
+    const struct val *plugin; /* an ExecConfig; NULL if there are other credentials */
+    /* The cluster's extension that is passed to the credential plugin. It may be NULL. */
+    const struct val *plugin_settings;
 };
 
 /* `server` replaces the file's, unless it is NULL. With neither a path nor a server, the service
  * account of the pod that this program runs in is used. The result lives in the arena. */
 MUST_CHECK enum err kubeconfig_load(struct arena *a, const char *path, const char *server,
                                     struct kubeconfig *out, struct err_ctx *ec);
-/* A client with the certificate, or with whatever the plugin gives. The caller adds the file's
- * token, headers and proxy to each request. `config` is copied. */
+/* Creates an HTTP client that presents the kubeconfig's certificate, or the credentials that its
+ * plugin gives. The caller adds the file's token, headers and proxy to each request. `config` is
+ * copied. */
 MUST_CHECK enum err kubeconfig_connect(struct loop *loop, const struct kubeconfig *config,
                                        struct fetch_client **out, struct err_ctx *ec);
 
 struct kubeconfig_content {
-    const char *name; /* of the context and the cluster */
+    const char *name; /* the name of both the context and the cluster */
     const char *server, *user;
     const char *namespace, *proxy_url; /* may be NULL */
     struct fetch_config tls;

@@ -10,8 +10,8 @@
 
 #include "api/kube/kubeconfig/kubeconfig.h"
 
-#define PLUGIN_TIMEOUT_MS 60000u /* then it is killed */
-#define PLUGIN_PAUSE_MS 1000u    /* at least, between the starts of two runs */
+#define PLUGIN_TIMEOUT_MS 60000u /* a plugin that runs longer is killed */
+#define PLUGIN_PAUSE_MS 1000u    /* the shortest time between the starts of two runs */
 
 struct plugin_credential {
     const char *token; /* may be "" */

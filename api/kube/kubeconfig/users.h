@@ -1,6 +1,7 @@
 /* users.h - all users of a kubeconfig, without their clusters.
  *
- * What        The file of kubeConfigFile, in which a user is named after the server that it is for.
+ * What        Reads the kubeConfigFile of admission webhooks, in which each user is named after the
+ *             server that its credentials are for.
  * Callers     api/kube/webhook.
  * Thread      any.
  */
@@ -10,12 +11,13 @@
 #include "base/dict.h"
 
 struct kubeconfig_user {
-    const char *headers; /* the lines for its token or password, and for impersonation */
+    const char *headers; /* the HTTP header lines for its token or password, and impersonation */
     struct slice cert_pem, key_pem;
 };
 
-/* Fill `users`, a dict in the arena, with a struct kubeconfig_user for each name. Unless one has the
- * name "*", the user of the current context gets it too. Plugins are refused. */
+/* Fills `users`, a dict in the arena, with a struct kubeconfig_user for each name. If no user is
+ * named "*", the user of the current context is also entered under that name. Credential plugins
+ * are refused. */
 MUST_CHECK enum err kubeconfig_load_users(struct arena *a, const char *path, struct dict *users,
                                           struct err_ctx *ec);
 

@@ -10,7 +10,8 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/schema.h"
 
-/* The same values of the same types in the same order. Neither may be NULL. */
+/* Whether two trees have the same values, of the same types and in the same order. Neither may be
+ * NULL. */
 bool val_identical(const struct val *x, const struct val *y);
 /* Whether kube_json_encode gives the same text for both. */
 bool kube_json_alike(struct arena *a, const struct val *x, const struct val *y,

@@ -3,7 +3,7 @@
  * What        Searching eight bytes at a time, appending without a call, and walking a tree in the
  *             order of the wire.
  * Callers     json_*.c, protobuf_*.c, yaml_*.c, normalize.c, scan.c.
- * Thread      values.
+ * Thread      any; the functions keep no state.
  */
 #ifndef API_KUBE_OBJECT_CODEC_INTERNAL_H
 #define API_KUBE_OBJECT_CODEC_INTERNAL_H
@@ -24,7 +24,9 @@ static inline uint64_t word_load(const uint8_t *at)
     return le64toh(word);
 }
 
-/* These two mark matching bytes with their high bit. Only the first mark is exact. */
+/* These two set the high bit of each byte in the result whose byte in `word` is below `limit`, or
+ * equals `byte`. Only the lowest mark is reliable, because a borrow can mark higher bytes
+ * falsely. */
 static inline uint64_t word_below(uint64_t word, uint8_t limit)
 {
     return (word - WORD_ONES * limit) & ~word & WORD_HIGH_BITS;
@@ -60,8 +62,8 @@ static inline void codec_put(struct bytes *out, char c)
     out->len++;
 }
 
-/* Behind the closing quote of the string that starts at `at`; NULL when there is none.
- * Sets *escaped if the string holds an escape. */
+/* Returns the position after the closing quote of the JSON string that starts at `at`, or NULL if
+ * it has none. Sets *escaped if the string holds an escape. */
 static inline const uint8_t *codec_string_end(const uint8_t *at, const uint8_t *end, bool *escaped)
 {
     at++;
@@ -100,7 +102,8 @@ static inline const uint8_t *codec_skip_separators(const uint8_t *at, const uint
     return at;
 }
 
-/* False for most values, which then need no look at their field. */
+/* A quick test of whether `v` could be a zero value. It is false for most values, which saves
+ * calling codec_is_zero with their field. */
 static inline bool codec_may_be_zero(const struct val *v)
 {
     return v->type < VAL_STRING || v->len == 0 || (v->len == 1 && v->type == VAL_STRING);
@@ -108,8 +111,9 @@ static inline bool codec_may_be_zero(const struct val *v)
 
 /* Does the field's value mean the same as its absence? */
 bool codec_is_zero(const struct val *v, const struct kube_field *field);
-/* Is it left out, unless the field is always printed? Upstream stores protobuf, where an empty list
- * or map is the same as an absent one. */
+/* Whether encoders omit this value, unless its field is one that is always printed. Empty lists and
+ * maps are omitted too, because upstream stores protobuf, where they are the same as absent
+ * ones. */
 bool codec_is_omitted(const struct val *v, const struct kube_field *field);
 /* The first member of `map` in the order of keys. If that took sorting, the members are copies in
  * *copies, which the caller frees. */

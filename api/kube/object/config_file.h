@@ -11,12 +11,12 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/schema.h"
 
-/* What a document has to be. */
+/* The kind, versions and fields that a configuration document must have. */
 struct kube_config_form {
     const struct kube_type *type;      /* NULL: any document is taken as it is */
     const char *const *other_versions; /* apiVersions with the same fields; may be NULL */
-    const char *other_kind;            /* an older name; may be NULL */
-    bool may_omit_kind;                /* and apiVersion */
+    const char *other_kind; /* an older name of the kind that is accepted too; may be NULL */
+    bool may_omit_kind;     /* the document may lack kind and apiVersion */
     /* A list that receives unknown and repeated fields. With NULL they are errors. */
     struct val *findings;
 };
@@ -24,12 +24,12 @@ struct kube_config_form {
 /* Normalize a parsed document in place. Returns NULL, or the first error. */
 const char *kube_config_decode(struct arena *a, struct val *document,
                                const struct kube_config_form *form);
-/* The same for a part of a document, which has no kind. Unknown fields are dropped. */
+/* As kube_config_decode, for a part of a document that has no kind. Unknown fields are dropped. */
 const char *kube_config_check(struct arena *a, struct val *part, const struct kube_type *type);
 /* Parse and decode a text. Returns NULL, or the first error. */
 const char *kube_config_parse(struct arena *a, struct slice text,
                               const struct kube_config_form *form, struct val **out);
-/* The same for a file. Errors name it. */
+/* As kube_config_parse, for the file at `path`. Errors name the file. */
 MUST_CHECK enum err kube_config_read(struct arena *a, const char *path,
                                      const struct kube_config_form *form, struct val **out,
                                      struct err_ctx *ec);

@@ -9,7 +9,8 @@
 
 #include "api/kube/object/val.h"
 
-/* A class is marked when one of `annotations` is "true". NULL when none of the list is. */
+/* Returns the default among the list `classes`, or NULL if none is marked as a default. A class is
+ * marked when one of its `annotations` is "true". */
 const struct val *default_class_of(const struct val *classes, const char *const *annotations);
 
 #endif

@@ -1,7 +1,8 @@
 /* in_tree.h - volumes of the former built-in plugins, as the CSI drivers know them.
  *
- * What        Upstream's programs and external attachers translate too. All have to arrive at the
- *             same handle, because attachments and staging paths are named after it.
+ * What        Translates in-tree volume sources to CSI. Upstream's programs and external attachers
+ *             do so too. All have to arrive at the same volume handle, because attachments and
+ *             staging paths are named after it.
  * Callers     admission, the volume controllers, the scheduler and the kubelet.
  * Thread      any.
  */

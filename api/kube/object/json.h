@@ -29,7 +29,8 @@ void kube_json_write(struct bytes *out, const struct val *v);
  * unknown fields and omitted zero values left out, keys of maps sorted. With a NULL or custom
  * type all keys are sorted and nothing else changes. */
 void kube_json_write_typed(struct bytes *out, const struct val *v, const struct kube_type *type);
-/* The same two into the arena, with a final NUL that is not counted. */
+/* As kube_json_write and kube_json_write_typed, but the text is returned in the arena. It ends with
+ * a NUL, which the slice's length does not count. */
 char *kube_json_text(struct arena *a, const struct val *v);
 struct slice kube_json_encode(struct arena *a, const struct val *v, const struct kube_type *type);
 

@@ -1,4 +1,5 @@
-/* lease.h - a Lease shows two clocks: renewTime is its holder's, and a server notes its own beside it.
+/* lease.h - when the API server saw a Lease's renewal, by its own clock and not by the holder's
+ * renewTime.
  *
  * What        Reads the server's time from the Lease's managed fields.
  * Callers     the kubelet, and `status`.

@@ -10,7 +10,8 @@
 
 #include "api/kube/object/val.h"
 
-/* Of all files, which are checked in one turn of a loop; over: ERR_LIMIT. */
+/* The limit for the total size of the files, because they are all checked in one iteration of an
+ * event loop. A larger folder fails with ERR_LIMIT. */
 #define MANIFEST_FOLDER_BYTES_MAX ((size_t)1 << 20)
 
 bool manifest_has_extension(struct arena *a, const char *name);

@@ -16,7 +16,7 @@ int64_t meta_revision(const struct val *object); /* resourceVersion; 0 unless it
 int64_t meta_created_us(const struct val *object);
 const struct val *meta_labels(const struct val *object);
 const char *meta_label(const struct val *object, const char *key);      /* NULL when absent */
-const char *meta_annotation(const struct val *object, const char *key); /* likewise */
+const char *meta_annotation(const struct val *object, const char *key); /* NULL when absent */
 bool meta_is_deleting(const struct val *object);
 bool meta_has_finalizer(const struct val *object, const char *finalizer);
 /* "namespace/name", or the name alone for a cluster-wide object. */

@@ -11,7 +11,8 @@
 #include "api/kube/object/val.h"
 #include "base/ip.h"
 
-/* The arrays have IPv4 first. An absent address has length 0. */
+/* A node's address in each IP family: IPv4 at the index 0, and IPv6 at 1. An absent address has
+ * length 0. */
 struct node_addresses {
     struct ip of[2];
     bool is_external[2];
@@ -20,7 +21,7 @@ struct node_addresses {
 
 /* `node` may be NULL. */
 struct node_addresses node_addresses_of(const struct val *node);
-/* The main one; "" when the Node has none. */
+/* Returns the node's main address (node_addresses.main) as text, or "" when the Node has none. */
 const char *node_address_text(struct arena *a, const struct val *node);
 
 #endif

@@ -23,7 +23,7 @@ extern const char *const pod_container_lists[];
 
 bool pod_is_sidecar(const struct val *init_container);
 bool pod_is_mirror(const struct val *pod);
-bool pod_has_ended(const struct val *pod); /* Succeeded or Failed */
+bool pod_has_ended(const struct val *pod); /* its phase is Succeeded or Failed */
 bool pod_is_ready(const struct val *pod);
 
 enum pod_resource_options {
@@ -40,7 +40,7 @@ const char *pod_qos_class(const struct val *pod);
 
 bool resource_is_huge_pages(const char *name);
 bool resource_is_native(const char *name);    /* without a domain, or in kubernetes.io */
-bool resource_is_extended(const char *name);  /* example.com/gpu */
+bool resource_is_extended(const char *name);  /* such as example.com/gpu */
 bool resource_is_pod_level(const char *name); /* may stand in spec.resources */
 
 bool toleration_matches(const struct val *toleration, const struct val *taint);
@@ -50,12 +50,13 @@ const struct val *tolerations_find(const struct val *tolerations, const struct v
 /* An empty term matches no node. A NodeSelector matches when one of its terms does. */
 bool node_term_matches(const struct val *term, const struct val *node);
 bool node_selector_matches(const struct val *selector, const struct val *node);
-/* Both spec.nodeSelector and the required node affinity. */
+/* Whether the node satisfies both the pod's spec.nodeSelector and its required node affinity. */
 bool pod_selects_node(const struct val *pod, const struct val *node);
 
 /* The names that the pod refers to, as a new list of strings. A name may occur several times. */
 struct val *pod_secret_names(struct arena *a, const struct val *pod);
 struct val *pod_config_map_names(struct arena *a, const struct val *pod);
-struct val *pod_claim_names(struct arena *a, const struct val *pod); /* with ephemeral volumes */
+/* The claims include those of the pod's ephemeral volumes. */
+struct val *pod_claim_names(struct arena *a, const struct val *pod);
 
 #endif

@@ -11,7 +11,7 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/schema.h"
 
-#define KUBE_PROTOBUF_MAGIC "k8s" /* with its NUL */
+#define KUBE_PROTOBUF_MAGIC "k8s" /* the string's final NUL is the fourth magic byte */
 
 /* Does `data` start with the magic bytes? */
 bool kube_protobuf_is(struct slice data);
@@ -40,10 +40,12 @@ bool kube_protobuf_transcode(struct bytes *out, struct slice json, const struct 
 /* A length-delimited field whose size is not known yet: begin, append the content, end. */
 size_t kube_protobuf_begin(struct bytes *out, uint32_t number);
 void kube_protobuf_end(struct bytes *out, size_t mark);
-/* The envelope around a message, in the same way. */
+/* These write the envelope around a message whose size is not known yet: begin, append the message,
+ * end. */
 size_t kube_protobuf_envelope_begin(struct bytes *out, const char *api_version, const char *kind);
 void kube_protobuf_envelope_end(struct bytes *out, size_t mark);
-/* For streaming: what stands before and behind a message of a known size. */
+/* For streaming, these append the envelope's bytes before and after a message whose size is
+ * known. */
 void kube_protobuf_envelope_head(struct bytes *out, const char *api_version, const char *kind,
                                  size_t message_bytes);
 void kube_protobuf_envelope_tail(struct bytes *out);

@@ -14,7 +14,8 @@
 
 __extension__ typedef __int128 quantity_digits;
 
-enum quantity_format { QUANTITY_DECIMAL, QUANTITY_BINARY, QUANTITY_EXPONENT }; /* 1k, 1Ki, 1e3 */
+/* The notations of a quantity, as in 1k, 1Ki and 1e3. */
+enum quantity_format { QUANTITY_DECIMAL, QUANTITY_BINARY, QUANTITY_EXPONENT };
 
 struct quantity {
     quantity_digits digits;
@@ -36,12 +37,13 @@ struct quantity quantity_of_milli(int64_t milli, enum quantity_format format);
 /* A result has the format of `x`, or that of `y` when `x` is 0. */
 struct quantity quantity_add(struct quantity x, struct quantity y);
 struct quantity quantity_sub(struct quantity x, struct quantity y);
-/* Away from zero, to a multiple of 10^exponent. */
+/* Rounds `q` away from zero, to a multiple of 10^exponent. */
 struct quantity quantity_round_up(struct quantity q, int32_t exponent);
 int quantity_cmp(struct quantity x, struct quantity y); /* -1, 0 or 1 */
 int quantity_sign(struct quantity q);
 bool quantity_is_whole(struct quantity q);
-/* Rounded away from zero, and saturated at +-INT64_MAX. */
+/* These return the amount in whole units and in thousandths, rounded away from zero and saturated
+ * at +-INT64_MAX. */
 int64_t quantity_value(struct quantity q);
 int64_t quantity_milli(struct quantity q);
 double quantity_double(struct quantity q);
@@ -50,13 +52,15 @@ double quantity_double(struct quantity q);
 
 struct quantity quantities_get(const struct val *list, const char *name);
 void quantities_put(struct arena *a, struct val *list, const char *name, struct quantity q);
-/* Change `list` by each member of `other`. */
+/* For each member of `other`, these add it to the same member of `list`, subtract it, or keep the
+ * larger of the two. */
 void quantities_add(struct arena *a, struct val *list, const struct val *other);
 void quantities_sub(struct arena *a, struct val *list, const struct val *other);
 void quantities_max(struct arena *a, struct val *list, const struct val *other);
 /* Copy the members of `other` that `list` lacks. */
 void quantities_fill(struct arena *a, struct val *list, const struct val *other);
-/* The same names with the same amounts, however they are spelled. */
+/* Whether two resource lists have the same names with the same amounts, however the amounts are
+ * spelled. */
 bool quantities_equal(struct arena *a, const struct val *x, const struct val *y);
 
 #endif

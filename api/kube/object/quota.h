@@ -19,7 +19,8 @@ bool quota_counts(const char *group, const char *plural, const char *name);
  * deletion is overdue at `now_us`, uses only count/pods. */
 struct val *quota_usage(struct arena *a, const char *group, const char *plural,
                         const struct val *object, int64_t now_us);
-/* Note the extended resource that a DeviceClass provides, if any. `provided` borrows from it. */
+/* If the DeviceClass provides an extended resource, records that in `provided`, which then borrows
+ * strings from the class. */
 void quota_add_class(struct dict *provided, const struct val *class);
 /* What a ResourceClaim uses beyond quota_usage: the extended resources that its classes provide.
  * The requests of `payer`, a pod or NULL, are counted already. */
@@ -28,9 +29,11 @@ struct val *quota_extended_usage(struct arena *a, const struct val *claim,
                                  int64_t now_us);
 /* The name of the pod for whose extended resources the claim says it was made, or NULL. */
 const char *quota_claim_pod(const struct val *claim);
-/* Is `pod`, which may be NULL, the claim's controller, with no other claim in its status? */
+/* Whether the pod's own requests may cover the claim's extended resources in a quota: `pod` is the
+ * claim's controller, and its status names no other such claim. `pod` may be NULL. */
 bool quota_pod_may_pay(const struct val *pod, const struct val *claim);
-/* A pod pays for one claim. Until its status names one, does `other` come before `claim`? */
+/* A pod's requests cover the extended resources of only one claim. While its status names none,
+ * this tells whether `other` takes precedence over `claim`. */
 bool quota_pod_prefers(const struct val *pod, const struct val *other, const struct val *claim);
 /* Is the object within one scope? `expression` has its operator and values; NULL means Exists. */
 bool quota_scope_matches(const char *group, const char *plural, const struct val *object,

@@ -10,7 +10,8 @@
 
 #include "api/kube/object/val.h"
 
-#define REGEX_STEPS_MAX 20000000 /* a budget that lasts about a third of a second */
+/* A budget for kube_regex_find that lasts about a third of a second. */
+#define REGEX_STEPS_MAX 20000000
 
 struct kube_regex; /* opaque */
 
@@ -19,12 +20,13 @@ enum regex_result { REGEX_NO_MATCH, REGEX_MATCH, REGEX_TOO_COSTLY };
 /* Returns NULL, or "error parsing regexp: ...". The compiled pattern lives in the arena. */
 MUST_CHECK const char *kube_regex_compile(struct arena *a, struct slice pattern,
                                           const struct kube_regex **out);
-/* Find the first match at or behind the offset `from`. The steps taken are subtracted from
- * *budget. `match` may be NULL, which is faster. */
+/* Find the first match at or after the offset `from`. The steps taken are subtracted from *budget.
+ * `match` may be NULL, which is faster. */
 enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice text, size_t from,
                                   int64_t *budget, struct slice *match);
 
-/* The same for a pattern whose groups are wanted. A search with it takes more memory. */
+/* As kube_regex_compile, for a pattern whose capture groups are wanted. A search with it takes more
+ * memory. */
 MUST_CHECK const char *kube_regex_compile_groups(struct arena *a, struct slice pattern,
                                                  const struct kube_regex **out);
 /* The groups of the first match, as a map by number ("0", "1") and by name. An empty group may be

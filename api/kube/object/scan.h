@@ -3,7 +3,7 @@
  * What        For selectors and splicing on stored objects. A result is the JSON text of a value
  *             inside the input, quotes and brackets included; an absent value has length 0.
  * Callers     api/kube/storage, api/kube/read, the protobuf transcoder.
- * Thread      values.
+ * Thread      any; the functions keep no state.
  * Invariants  Any input is safe, but syntax is not checked. Keys are compared as they are written,
  *             so a key with an escape is not found.
  */

@@ -10,13 +10,15 @@
 #include "api/kube/object/val.h"
 
 #define SILENCE_TAINT "pintle/silent"
-#define SILENCE_OPT_OUT_ANNOTATION "pintle/quick-failover" /* "false" on a pod or its Deployment */
-#define SILENCE_REPLACES_ANNOTATION "pintle/replaces"      /* the name of a pod on a lost node */
+/* With the value "false" on a pod or its Deployment, this exempts the pod from quick failover. */
+#define SILENCE_OPT_OUT_ANNOTATION "pintle/quick-failover"
+/* On a replacement pod, this names the pod on a lost node that it replaces. */
+#define SILENCE_REPLACES_ANNOTATION "pintle/replaces"
 
 enum silence {
     SILENCE_NONE,
-    SILENCE_SUSPECT, /* its pods count as not ready */
-    SILENCE_LOST,    /* and those that may run twice are replaced */
+    SILENCE_SUSPECT, /* the node's pods count as not ready */
+    SILENCE_LOST,    /* in addition, those of its pods that may run twice are replaced */
 };
 
 /* `node` may be NULL. */

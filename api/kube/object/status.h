@@ -11,8 +11,9 @@
 
 #include "api/kube/object/val.h"
 
-#define KUBE_CAUSES_MAX 1000u                   /* further causes are dropped */
-#define KUBE_CAUSES_BYTES_MAX ((size_t)1 << 20) /* of their text; likewise */
+#define KUBE_CAUSES_MAX 1000u /* further causes are dropped */
+/* Once the texts of the causes have this size, further causes are dropped. */
+#define KUBE_CAUSES_BYTES_MAX ((size_t)1 << 20)
 
 struct kube_cause {
     struct kube_cause *next;
@@ -40,15 +41,15 @@ enum kube_failure {
 
 /* Optional strings are NULL or "". */
 struct kube_status {
-    int code; /* of HTTP; below 300 the status reads "Success" */
+    int code; /* the HTTP status; below 300, the Status object says "Success" */
     const char *reason;
     const char *message;
-    const char *name, *group, *kind, *uid; /* details */
+    const char *name, *group, *kind, *uid; /* the members of the Status' `details` */
     struct kube_causes causes;
     int retry_after_s;          /* also sent as Retry-After */
     bool empty_details;         /* print "details": {} when there are none */
     const char *continue_token; /* metadata.continue of an expired list */
-    enum kube_failure failure;  /* is not sent */
+    enum kube_failure failure;  /* for the server's own use; it is not sent to the client */
 };
 
 bool kube_causes_full(const struct kube_causes *causes);
@@ -57,7 +58,8 @@ void kube_causes_add(struct arena *a, struct kube_causes *causes, const char *re
 /* "field: message", or "[field: message, ...]" for several. Equal causes appear once. */
 const char *kube_causes_text(struct arena *a, const struct kube_causes *causes);
 
-/* Any status. Upstream reports a plain Go error as code 500 with the reason "". */
+/* Creates a status with any code and reason. Upstream reports a plain Go error as code 500 with the
+ * reason "". */
 struct kube_status *kube_fail(struct arena *a, int code, const char *reason, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
 /* Set the details of `s` and return it. */

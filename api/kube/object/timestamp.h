@@ -16,7 +16,8 @@ MUST_CHECK const char *timestamp_error(struct arena *a, struct slice text,
                                        enum timestamp_form form);
 const char *timestamp_text(struct arena *a, int64_t time_us, enum timestamp_form form);
 
-/* The time of either form at `path`; TIMESTAMP_ZERO when it is absent or malformed. */
+/* Returns the time at `path`, with or without microseconds. Returns TIMESTAMP_ZERO when it is
+ * absent or malformed. */
 int64_t timestamp_at(const struct val *v, const char *path);
 void timestamp_set(struct arena *a, struct val *v, const char *path, int64_t time_us,
                    enum timestamp_form form);
@@ -25,7 +26,8 @@ void timestamp_set(struct arena *a, struct val *v, const char *path, int64_t tim
 const char *timestamp_duration(struct arena *a, int64_t duration_us);
 /* The duration since `time_us`, or "<unknown>" for TIMESTAMP_ZERO. */
 const char *timestamp_age(struct arena *a, int64_t time_us, int64_t now_us);
-/* A duration of Go, such as "1h30m". For NULL, a negative one or other text: false, and 0. */
+/* Parses a duration in Go's syntax, such as "1h30m". For NULL, a negative duration or invalid text,
+ * it returns false and sets *ms to 0. */
 bool duration_parse_ms(const char *text, uint64_t *ms);
 
 #endif

@@ -25,19 +25,21 @@
 #include "base/slice.h"
 #include "base/text.h"
 
-#define VAL_KEY_BYTES_MAX ((1u << 29) - 1) /* the JSON parser refuses longer ones */
-#define VAL_NUL "\xC0\x80"                 /* the overlong form, which no valid UTF-8 contains */
+#define VAL_KEY_BYTES_MAX ((1u << 29) - 1) /* the JSON parser refuses longer keys */
+/* In C strings, this stands for a NUL. It is the overlong encoding, which no valid UTF-8
+ * contains. */
+#define VAL_NUL "\xC0\x80"
 
 enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, VAL_MAP };
 
 struct val {
     struct val *next; /* the next child of the same parent */
-    const char *key;  /* of a map's member */
+    const char *key;  /* its name, if the value is a member of a map */
     enum val_type type : 3;
-    uint32_t key_len : 29; /* caches hold millions of values, so the two share a word */
+    uint32_t key_len : 29; /* shares a word with `type`, because caches hold millions of values */
     uint32_t len;          /* STRING: bytes; LIST, MAP: children */
 #ifdef PINTLE_CHECK_PATHS
-    uint32_t origin; /* of a decoded map, for val_check.h */
+    uint32_t origin; /* what val_check.h has noted about a decoded map */
 #endif
     union {
         bool boolean;
@@ -63,7 +65,8 @@ static inline struct val *val_first(const struct val *v)
     return v != NULL && v->type >= VAL_LIST ? v->first : NULL;
 }
 
-/* The exact bytes of a key or string. If it holds a NUL, they follow its longer C string. */
+/* Returns the exact bytes of a key or string. A text that holds a NUL is stored twice: first as a
+ * longer C string with VAL_NUL, and after that as it is. */
 static inline struct slice val_text(const char *text, uint32_t len)
 {
     return slice_of(len == 0 || text[len] == '\0' ? text : text + strlen(text) + 1, len);
@@ -93,8 +96,8 @@ struct val *val_get_slice(const struct val *map, struct slice key);
 const char *val_get_str(const struct val *map, const char *key);
 /* The value at `path`; NULL when it is absent or a JSON null. */
 struct val *val_at(const struct val *v, const char *path);
-/* The same for code that sees several kinds, of which only some have the path. The debug build
- * ends the process when any other reader asks for a field that the type lacks: val_check.h. */
+/* As val_at, for code that handles several kinds, of which only some have the path. With any other
+ * reader, the debug build ends the process if the object's type lacks the field (val_check.h). */
 struct val *val_probe(const struct val *v, const char *path);
 struct val *val_index(const struct val *list, size_t index);
 
@@ -170,7 +173,7 @@ struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum va
 struct val *val_append(struct arena *a, struct val *v, const char *path, struct val *child);
 struct val *val_append_map(struct arena *a, struct val *v, const char *path);
 void val_append_str(struct arena *a, struct val *v, const char *path, const char *string);
-/* Insert behind `previous`, or in front when that is NULL. */
+/* Insert `child` after `previous`, or as the first child when that is NULL. */
 struct val *val_insert(struct val *parent, struct val *previous, struct val *child);
 /* Give `v` the content of `from`, whose children it takes. `v` keeps its key and its place. */
 void val_assign(struct val *v, const struct val *from);
@@ -179,12 +182,13 @@ void val_assign(struct val *v, const struct val *from);
 struct val *val_remove(struct val *map, const char *key);
 struct val *val_unset(struct val *v, const char *path);
 struct val *val_detach(struct val *parent, struct val *child);
-/* In constant time: the child behind `previous`, or the first one when that is NULL. */
+/* Detaches the child after `previous`, or the first child when that is NULL, in constant time. */
 struct val *val_detach_after(struct val *parent, struct val *previous);
 /* Remove the members with these keys. */
 void val_remove_all(struct val *map, const char *const *keys);
 
-/* Negative when `x` comes first, 0 or positive. */
+/* A comparison for sorting. It is negative if `x` comes first, positive if `y` does, and 0 for a
+ * tie. */
 typedef int val_order_fn(const struct val *x, const struct val *y);
 /* Stable sorts of the children. They accept NULL, and sorted input costs one pass. */
 void val_sort(struct val *parent, val_order_fn *compare);

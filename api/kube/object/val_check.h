@@ -15,7 +15,8 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/schema.h"
 
-/* Note the types of a whole tree. Both may be NULL. Without the definition it does nothing. */
+/* Records the type of each map in the tree, for later checks. `v` and `type` may be NULL. It does
+ * nothing unless PINTLE_CHECK_PATHS is defined. */
 void val_note_types(struct val *v, const struct kube_type *type);
 
 #ifdef PINTLE_CHECK_PATHS

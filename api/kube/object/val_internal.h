@@ -9,7 +9,8 @@
 
 #include "api/kube/object/val.h"
 
-/* All forms of the text, with the final NUL. */
+/* Returns the bytes that a key or string occupies, with the final NUL. A text that holds a NUL is
+ * stored in two forms (val.h), and both count. */
 static inline size_t val_text_bytes(const char *text, uint32_t len)
 {
     return (size_t)((const char *)val_text(text, len).data - text) + len + 1;

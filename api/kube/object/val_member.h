@@ -11,7 +11,8 @@
 #include "api/kube/object/val.h"
 #include "base/short_text.h"
 
-/* `key` has no NUL, so a member whose key has one cannot match. */
+/* Returns the member `key` of `map`, or NULL. `key` must hold no NUL, and a member whose key has
+ * one never matches. */
 __attribute__((always_inline)) static inline struct val *val_member(const struct val *map,
                                                                     struct slice key)
 {
@@ -25,7 +26,7 @@ __attribute__((always_inline)) static inline struct val *val_member(const struct
 
 #define VAL_MEMBER(map, literal) val_member(map, slice_of("" literal, sizeof(literal) - 1))
 
-/* "" unless it is a string. */
+/* Returns the string in `v`, or "" if `v` is no string. */
 static inline const char *val_string_of(const struct val *v)
 {
     return val_is(v, VAL_STRING) ? v->string : "";

@@ -13,7 +13,8 @@
 
 #include "api/kube/object/val.h"
 
-/* An array that ends with an empty row. The layout of a list applies to each of its elements. */
+/* A layout is an array of these, one for each member that differs between objects, and ends with a
+ * zeroed row. The layout of a list applies to each of its elements. */
 struct val_layout {
     const char *key;
     const struct val_layout *inner; /* NULL: nothing below this member is shared */
@@ -23,7 +24,8 @@ struct val_pool {
     struct dict pieces; /* private */
 };
 
-/* A deep copy. It borrows `layout`, which may be NULL to share nothing. */
+/* Returns a read-only deep copy of `v`, which shares equal parts with the pool's other trees. It
+ * borrows `layout`, which may be NULL to share nothing. */
 struct val *val_pool_freeze(struct val_pool *pool, const struct val *v,
                             const struct val_layout *layout);
 /* Free a tree of this pool. Accepts NULL. */

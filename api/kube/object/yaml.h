@@ -19,12 +19,14 @@ struct val *kube_yaml_parse_strict(struct arena *a, struct slice text, struct va
                                    const char **error);
 /* A list of all documents that are not empty. */
 struct val *kube_yaml_parse_all(struct arena *a, struct slice text, const char **error);
-/* The same, with `duplicates`. A number or boolean that would be written back with other characters
- * than it has in `text`, such as 1.10, 007 or yes, stays a string. */
+/* As kube_yaml_parse_all, with `duplicates` as in kube_yaml_parse_strict. A number or boolean that
+ * would be written back with other characters than it has in `text`, such as 1.10, 007 or yes,
+ * stays a string. */
 struct val *kube_yaml_parse_verbatim(struct arena *a, struct slice text, struct val *duplicates,
                                      const char **error);
 
-/* Append one document with sorted keys. For a reply, parse the reply's JSON without a type. */
+/* Appends `v` as one YAML document with sorted keys. To give a reply as YAML, parse its JSON
+ * without a type and pass that tree. */
 void kube_yaml_write(struct bytes *out, const struct val *v);
 
 #endif

@@ -10,12 +10,12 @@
 #include "api/kube/cel/cel.h"
 
 #define OIDC_ISSUERS_MAX 64u
-#define OIDC_EARLY_S 60 /* a token counts this long before its `nbf` */
+#define OIDC_EARLY_S 60 /* a token is accepted up to so many seconds before its `nbf` claim */
 
 struct oidc_rule {
     const struct oidc_rule *next;
-    const struct val *entry;           /* a rule of either kind, or an ExtraMapping */
-    const struct cel_program *program; /* NULL for a required claim */
+    const struct val *entry; /* a claim validation rule, user validation rule or ExtraMapping */
+    const struct cel_program *program; /* NULL if the rule only requires a claim's value */
 };
 
 struct oidc_issuer {
@@ -32,10 +32,10 @@ MUST_CHECK const char *oidc_compile(struct arena *a, const struct val *list,
 
 /* These return NULL, or why the token is refused. */
 
-/* Audience and times. */
+/* Checks the token's audience and its times of validity. */
 MUST_CHECK const char *oidc_check_validity(struct arena *a, const struct oidc_issuer *issuer,
                                            const struct val *claims, int64_t now_s);
-/* Since 1970, for claims that have passed that check. */
+/* Returns the token's expiry as Unix time. The claims must have passed oidc_check_validity. */
 int64_t oidc_expiry_s(struct arena *a, const struct val *claims);
 /* Map verified claims to a UserInfo in the run's arena, and apply the validation rules. */
 MUST_CHECK const char *oidc_user_of(struct cel_run *run, const struct oidc_issuer *issuer,

@@ -3,7 +3,8 @@
  * What        The `jwt` list of an AuthenticationConfiguration, with the keys of each issuer.
  * Callers     api/kube/auth.
  * Thread      the server's loop.
- * Lifetime    A check that is suspended keeps the rules with which it began.
+ * Lifetime    If the configuration is replaced while a token's check waits, that check keeps the
+ *             rules with which it began.
  */
 #ifndef API_KUBE_OIDC_OIDC_H
 #define API_KUBE_OIDC_OIDC_H
@@ -13,13 +14,18 @@
 struct oidc;
 
 struct oidc_config {
-    const struct val *jwt;          /* normalized; may be NULL; copied */
-    const char *const *algorithms;  /* NULL: all of jws.h; borrowed until close */
-    const char *const *taken;       /* the issuers of service account tokens */
-    const struct oidc *previous[2]; /* whose keys stay in use where they fit; may be NULL */
+    const struct val *jwt; /* the normalized list of issuers, which is copied; may be NULL */
+    /* The accepted signature algorithms, borrowed until oidc_close. NULL accepts all that jws.h
+     * knows. */
+    const char *const *algorithms;
+    const char *const *taken; /* the issuers of service account tokens */
+    /* Earlier configurations, each of which may be NULL. Their fetched keys are reused for issuers
+     * that have not changed. */
+    const struct oidc *previous[2];
 };
 
-/* It does not wait for any provider. Errors: ERR_INVALID. */
+/* Compiles the issuers and starts to fetch their keys, without waiting for any provider. Errors:
+ * ERR_INVALID. */
 MUST_CHECK enum err oidc_open(struct kube_server *server, const struct oidc_config *config,
                               struct oidc **out, struct err_ctx *ec);
 void oidc_close(struct oidc **oidc);

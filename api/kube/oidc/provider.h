@@ -12,21 +12,27 @@
 #include "api/kube/jws/jws.h"
 #include "api/kube/request/server.h"
 
-#define OIDC_REFRESH_MS 600000u /* after a success; so a withdrawn key stops counting */
-#define OIDC_RETRY_MS 10000u    /* after a failure */
-#define OIDC_PAUSE_MS 1000u     /* at least, between the starts of two fetches */
-#define OIDC_FETCH_MS 30000u    /* for one document */
+/* After a success, the keys are fetched again this much later, so that a withdrawn key stops being
+ * accepted. */
+#define OIDC_REFRESH_MS 600000u
+#define OIDC_RETRY_MS 10000u /* the pause after a failed fetch */
+#define OIDC_PAUSE_MS 1000u  /* the shortest time between the starts of two fetches */
+#define OIDC_FETCH_MS 30000u /* the time limit for fetching one document */
 #define OIDC_DOCUMENT_BYTES_MAX ((size_t)1 << 20)
 #define OIDC_REDIRECTS_MAX 10u
-#define OIDC_WAIT_MS 10000u   /* of a token; then it is refused */
-#define OIDC_WAITERS_MAX 256u /* further tokens are refused at once */
+/* A token that no known key has signed waits so long for new keys, and is then refused. */
+#define OIDC_WAIT_MS 10000u
+/* The most tokens that wait for new keys. Further ones are refused at once. */
+#define OIDC_WAITERS_MAX 256u
 
 struct oidc_provider;
 
-/* `issuer` is an Issuer, and copied. Errors: ERR_INVALID, its authority is no certificate. */
+/* `issuer` is the Issuer of a JWTAuthenticator, and is copied. Errors: ERR_INVALID if its
+ * certificateAuthority holds no certificate. */
 MUST_CHECK enum err oidc_provider_open(struct kube_server *server, const struct val *issuer,
                                        struct oidc_provider **out, struct err_ctx *ec);
-/* A further reference, if `issuer` leads to the same keys; otherwise NULL. */
+/* Returns a new reference to `provider` if the Issuer `issuer` would fetch the same keys. Otherwise
+ * returns NULL. */
 struct oidc_provider *oidc_provider_share(struct oidc_provider *provider, const struct val *issuer);
 void oidc_provider_unref(struct oidc_provider **provider);
 

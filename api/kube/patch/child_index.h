@@ -14,16 +14,18 @@
 /* Set the arena of `containers`, and zero the rest. */
 struct child_indexes {
     struct dict containers;
-    size_t n_shifted; /* elements that insertions and removals have moved in the indexes */
+    /* How many index entries insertions and removals have shifted. It counts towards a patch's
+     * limit on work. */
+    size_t n_shifted;
 };
 
-/* The last member if the key is absent. */
+/* Returns the member before the one with `key`, or the map's last member if the key is absent. */
 struct val *child_before_key(struct child_indexes *x, struct val *map, struct slice key);
-/* `position` is at most the list's length. */
+/* Returns the element before the one at `position`, which is at most the list's length. */
 struct val *child_before_position(struct child_indexes *x, struct val *list, size_t position);
 
-/* As val_insert, val_detach_after and val_assign. A map grows only at its end, and ignores
- * `position`. */
+/* As val_insert, val_detach_after and val_assign, but they keep the indexes up to date. For a map,
+ * `position` is ignored, and a new member must go at the end. */
 void child_insert(struct child_indexes *x, struct val *parent, struct val *previous,
                   size_t position, struct val *child);
 struct val *child_detach(struct child_indexes *x, struct val *parent, struct val *previous,

@@ -11,17 +11,20 @@
 
 #include "api/kube/object/status.h"
 
-#define KUBE_PATCH_OPERATIONS_MAX 10000u            /* of one JSON patch; over: 413 */
-#define KUBE_PATCH_COPY_BYTES_MAX ((size_t)3 << 20) /* JSON text that its copies add; over: 413 */
-#define KUBE_PATCH_STEPS_MAX ((size_t)50000000)     /* values that its searches pass; over: 413 */
+/* A JSON patch with more operations gets 413. */
+#define KUBE_PATCH_OPERATIONS_MAX 10000u
+/* A JSON patch whose `copy` operations add more bytes of JSON gets 413. */
+#define KUBE_PATCH_COPY_BYTES_MAX ((size_t)3 << 20)
+/* A patch whose searches have to visit more values than this gets 413. */
+#define KUBE_PATCH_STEPS_MAX ((size_t)50000000)
 
 struct kube_type;
 
-/* RFC 6902 with upstream's leniencies, such as a `replace` of a missing member.
- * Errors: 400, no list; 413; 422, an operation failed, and the message says how. */
+/* Applies a JSON patch (RFC 6902) with upstream's leniencies, such as a `replace` of a missing
+ * member. Errors: 400 if the patch is no list; 413 for a limit above; 422 if an operation fails. */
 struct kube_status *kube_patch_json(struct arena *a, struct val *object, const struct val *patch);
 
-/* RFC 7396. */
+/* Applies a JSON merge patch (RFC 7396). */
 void kube_patch_merge(struct arena *a, struct val *object, const struct val *patch);
 
 /* A merge patch that merges lists by the keys of `type` and follows the directives $patch,

@@ -13,7 +13,8 @@
 #include "api/kube/schema/schema.h"
 #include "base/dict.h"
 
-/* The members of `map` by key. Edit the index, then close it. */
+/* Returns an index of the members of `map` by key. The caller edits the index, and then passes it
+ * to patch_members_close. */
 struct dict patch_members_open(const struct val *map);
 /* Make the entries of `members` the members of `map`, and free the index. */
 void patch_members_close(struct arena *a, struct dict *members, struct val *map);
@@ -38,7 +39,7 @@ struct kube_status *strategic_merge_map(struct strategic *s, const struct kube_t
 struct kube_status *strategic_merge_list(struct strategic *s, const struct kube_field *field,
                                          struct val *list, const struct val *patch,
                                          const struct val *order);
-/* Follow $deleteFromPrimitiveList. */
+/* Removes the `unwanted` values from `list`, as the directive $deleteFromPrimitiveList asks. */
 struct kube_status *strategic_delete_scalars(struct strategic *s, struct val *list,
                                              const struct val *unwanted);
 

@@ -10,10 +10,11 @@
 
 #include "api/kube/object/val.h"
 
-/* Some of spec, status and metadata.managedFields. The list ends with NULL. */
+/* Returns those of the paths spec, status and metadata.managedFields that `patch` cannot change.
+ * The list ends with NULL. */
 const char *const *kube_patch_untouched(struct arena *a, const struct val *patch);
-/* Give the normalized `result` the spec and status among the `untouched` paths of `old`. It needs
- * no managedFields, because fields_update then takes those of `old`. */
+/* Copies spec and status from `old` to the normalized `result`, if they are among the `untouched`
+ * paths. managedFields need not be copied, because fields_update then takes those of `old`. */
 void kube_patch_restore(struct arena *a, struct val *result, const struct val *old,
                         const char *const *untouched);
 

@@ -16,11 +16,11 @@ struct filter {
     struct selector labels, fields;
 };
 
-/* Either text may be "". Fails with 400. */
+/* Parses a label selector and a field selector, either of which may be "". Fails with 400. */
 struct kube_status *filter_parse(struct arena *a, const struct kube_resource *resource,
                                  const char *labels, const char *fields, struct filter *out);
 bool filter_is_empty(const struct filter *filter);
-/* Empty JSON does not match. */
+/* Whether the object in `json` matches both selectors. An empty `json` never matches. */
 bool filter_matches(const struct filter *filter, struct arena *scratch, struct slice json);
 
 #endif

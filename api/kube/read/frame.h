@@ -1,6 +1,6 @@
 /* frame.h - one watch event on the wire.
  *
- * What        A line of JSON, or a protobuf WatchEvent behind its length.
+ * What        A frame is a line of JSON, or a length prefix and a protobuf WatchEvent.
  * Callers     watch.c.
  * Thread      the server's loop.
  * Lifetime    A frame is in `buffer`, which is overwritten. An empty frame means a damaged object.
@@ -10,14 +10,16 @@
 
 #include "api/kube/request/render.h"
 
-#define FRAME_LENGTH_BYTES 4u /* before a protobuf event, except in a WebSocket */
+/* The size of the length prefix before a protobuf event. A WebSocket message has no such prefix. */
+#define FRAME_LENGTH_BYTES 4u
 
 enum frame_type { FRAME_ADDED, FRAME_MODIFIED, FRAME_DELETED, FRAME_BOOKMARK, FRAME_ERROR };
 
 struct slice frame_of_object(struct bytes *buffer, struct arena *scratch,
                              const struct render *render, enum frame_type type,
                              const struct stored *object);
-/* Renders of one resource that have the same id give the same frames. */
+/* Returns an ID of the output format. Watches of one resource with the same ID get identical
+ * frames, and can share them. */
 uint32_t frame_form_id(const struct render *render);
 struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render, int64_t revision,
                                bool ends_initial_events);

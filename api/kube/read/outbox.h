@@ -1,8 +1,9 @@
 /* outbox.h - the events that wait for one watch's connection.
  *
  * What        Outboxes hold references to shared frames, and take turns to send them. With few
- *             watches an event leaves in the turn that brought it. With many, other requests are
- *             served in between, and each system call carries several events.
+ *             watches, an event is sent in the same iteration ("turn") of the event loop that
+ *             brought it. With many, other requests are served in between, and each system call
+ *             carries several events.
  * Callers     watch.c.
  * Thread      the server's loop.
  * Invariants  Frames are sent and released only at the end of a turn, or by outbox_flush.
@@ -16,17 +17,21 @@
 #include "api/kube/request/socket.h"
 #include "base/buf.h"
 
-/* All outboxes of a server. */
+/* The outboxes of one event loop that have frames to send. */
 struct outbox_line {
     struct loop *loop;
     struct loop_hook hook;
     struct loop_timer pause;
     size_t n_waiting;
-    TAILQ_HEAD(, outbox) full, waiting; /* each by age */
-    struct bytes pieces; /* owned; a struct http_piece for each frame of one outbox */
+    /* The outboxes with many bytes queued, and the others. Each queue has its oldest outbox
+     * first. */
+    TAILQ_HEAD(, outbox) full, waiting;
+    /* An owned scratch array, with a struct http_piece for each frame of the outbox that is being
+     * sent. */
+    struct bytes pieces;
 };
 
-/* Zero-initialise and fill the first block. */
+/* The unsent events of one watch. Set the members from `line` to `gzip`, and zero the rest. */
 struct outbox {
     struct outbox_line *line;
     struct http_exchange *exchange;
@@ -35,9 +40,9 @@ struct outbox {
     struct watch_gzip *gzip; /* NULL unless the body is compressed */
 
     TAILQ_ENTRY(outbox) link;
-    struct buf **frames; /* owned; each a ref */
+    struct buf **frames; /* an owned array, which holds a reference to each frame */
     size_t n_frames, capacity;
-    size_t n_deflated; /* the first so many frames are deflate blocks already */
+    size_t n_deflated; /* so many frames at the start of `frames` are compressed already */
     size_t bytes;
     uint64_t flushed_ms;
 };
@@ -47,7 +52,8 @@ void outbox_line_deinit(struct outbox_line *line);
 
 /* Keeps a reference to `frame`. */
 void outbox_add(struct outbox *outbox, struct buf *frame);
-/* The same for the deflate blocks of some frames. They all come before any other frame. */
+/* As outbox_add, for frames that are already compressed into deflate blocks. All of these must be
+ * added before any uncompressed frame. */
 void outbox_add_deflated(struct outbox *outbox, struct buf *blocks);
 /* Hand every frame to the exchange now. Afterwards the outbox holds no memory. */
 void outbox_flush(struct outbox *outbox);

@@ -17,9 +17,10 @@ void kube_read_destroy(struct kube_read **read);
 /* End the watches of custom resources that have left the registry. */
 void kube_read_end_retired(struct kube_read *read);
 
-/* One object; also for subresources that show the whole object, such as status. */
+/* Handles the verb get, also for subresources that show the whole object, such as status. */
 struct kube_status *kube_get(struct kube_request *r);
-/* The verbs list and watch, also under the old /watch/ paths. A watch holds its request. */
+/* Handles the verbs list and watch, also under the old /watch/ paths. A watch keeps its request
+ * alive after this returns. */
 struct kube_status *kube_list(struct kube_request *r);
 
 /* Visit the objects that a list with the request's parameters would return. `visit` is called as
@@ -29,18 +30,21 @@ struct kube_status *kube_list_each(struct kube_request *r,
                                                  const struct storage_item *item),
                                    void *arg, int64_t *revision);
 
-/* How the objects of a resource that is not stored come from those of `source`. */
+/* Describes a resource that is not stored, such as PodMetrics. Each of its objects is computed from
+ * one object of `source`. */
 struct kube_derivation {
     const struct kube_resource *source;
     /* `survey` sees the JSON of each selected source. Then `prepare` is called, and may suspend. */
     void (*survey)(void *arg, struct arena *scratch, struct slice json);
     void (*prepare)(void *arg);
-    /* The JSON of the source's counterpart, from storage_encode; empty when it has none. */
+    /* Returns the JSON of the object that is derived from one source object, in the form of
+     * storage_encode. The result is empty if none is derived. */
     struct slice (*derive)(void *arg, struct arena *scratch, struct slice json);
     void *arg;
 };
 
-/* The verbs get and list of such a resource. Selectors apply to the sources. There are no pages. */
+/* Handles get and list for a derived resource. Selectors apply to the source objects. Lists are not
+ * paginated. */
 struct kube_status *kube_read_derived(struct kube_request *r, const struct kube_derivation *d);
 
 #endif

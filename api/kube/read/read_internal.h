@@ -21,11 +21,11 @@
 struct list_options {
     struct filter filter;
     const char *version;        /* resourceVersion as it was sent; "" when absent */
-    int64_t revision;           /* its value; 0: any */
+    int64_t revision;           /* `version` as a number; 0: any revision will do */
     const char *match;          /* resourceVersionMatch; "" when absent */
     const char *continue_token; /* "" when absent */
-    int64_t limit;              /* 0: none */
-    int64_t timeout_s;          /* 0: none */
+    int64_t limit;              /* the page size that the client asks for; 0: no limit */
+    int64_t timeout_s;          /* timeoutSeconds; 0: none */
     bool watch;
     bool bookmarks;
     bool initial_events;
@@ -41,19 +41,22 @@ struct kube_status *read_parse_revision(struct kube_request *r, int64_t *out);
 
 struct selection {
     const struct filter *filter;
-    int64_t limit;                            /* of matches; 0: none */
-    bool continued;                           /* the request has a continue token */
-    struct storage_scan scan;                 /* its `visit` gets the matches */
-    const struct kube_derivation *derivation; /* set: `visit` gets what is derived from them */
+    int64_t limit;            /* the most matching objects to return; 0: no limit */
+    bool continued;           /* the request has a continue token */
+    struct storage_scan scan; /* its `visit` is called for each matching object */
+    /* If this is set, scan.visit gets the objects that are derived from the matches instead. */
+    const struct kube_derivation *derivation;
 };
 
 /* Wait a moment for the store to reach `revision`. Fails with 504. */
 struct kube_status *read_await_revision(struct kube_request *r,
                                         const struct kube_resource *resource, int64_t revision);
-/* Decide on the range and the revision. The caller sets scan.visit and scan.arg. */
+/* Works out from `options` which keys a list reads, and at which revision. The caller then sets
+ * scan.visit and scan.arg. */
 struct kube_status *selection_init(struct selection *selection, struct kube_request *r,
                                    const struct list_options *options);
-/* Let `visit` get outlines in place of objects, if `render` shows no more than they have. */
+/* Lets the scan deliver outlines, which are abridged objects (storage/row.h), if they have all that
+ * `render` shows. */
 void selection_allow_outlines(struct selection *selection, const struct render *render);
 struct kube_status *selection_run(const struct selection *selection, struct kube_request *r,
                                   struct list_metadata *out);

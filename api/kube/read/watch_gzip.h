@@ -12,22 +12,24 @@
 #include "api/http/share.h"
 #include "api/kube/storage/recent_texts.h"
 
-/* Zero-initialise. The text must pass through the functions in the order of the stream. */
+/* The checksum and length of the stream so far. Zero-initialise it. The text must pass through the
+ * functions in the order of the stream. */
 struct watch_gzip {
     uint32_t crc;
-    uint32_t len; /* modulo 2^32, as the trailer has it */
+    uint32_t len; /* the uncompressed length modulo 2^32, as gzip's trailer has it */
 };
 
 void watch_gzip_send_header(struct http_exchange *exchange);
 /* A new buffer with the deflate blocks of `text`. */
 struct buf *watch_gzip_compress(struct watch_gzip *gzip, struct slice text);
-/* The same for a result of recent_text, which is compressed once for all watches. It may suspend.
- * The blocks are not part of the stream until watch_gzip_count. The caller owns their reference. */
+/* As watch_gzip_compress, for a shared buffer from recent_text, which is compressed once for all
+ * watches. It may suspend. The caller owns a reference to the blocks, and adds them to the stream's
+ * checksum with watch_gzip_count. */
 struct compressed_text watch_gzip_compress_shared(const struct storage_call *call,
                                                   const struct buf *text);
 void watch_gzip_count(struct watch_gzip *gzip, uint32_t crc, size_t len);
-/* Send frames as they are. A reader can decode all of them without waiting for more.
- * `scratch` is overwritten. */
+/* Sends frames uncompressed, in deflate's stored blocks. The client can decode all of them without
+ * waiting for more. `scratch` is overwritten. */
 void watch_gzip_send_stored(struct watch_gzip *gzip, struct http_exchange *exchange,
                             struct buf *const *frames, size_t n_frames, struct bytes *scratch);
 void watch_gzip_send_trailer(const struct watch_gzip *gzip, struct http_exchange *exchange);

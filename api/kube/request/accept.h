@@ -10,8 +10,8 @@
 
 #include "api/kube/object/status.h"
 
-#define ACCEPT_CLAUSES_MAX 64u    /* further clauses are ignored */
-#define ACCEPT_PARAMETERS_MAX 16u /* of one clause; likewise */
+#define ACCEPT_CLAUSES_MAX 64u    /* media types in one Accept header; further ones are ignored */
+#define ACCEPT_PARAMETERS_MAX 16u /* parameters of one media type; further ones are ignored */
 
 #define KUBE_MEDIA_JSON "application/json"
 #define KUBE_MEDIA_YAML "application/yaml"
@@ -24,7 +24,7 @@ enum kube_reply_shape { KUBE_AS_ITSELF, KUBE_AS_TABLE, KUBE_AS_METADATA, KUBE_AS
 struct kube_form {
     enum kube_encoding encoding;
     enum kube_reply_shape shape;
-    bool beta;   /* the shape is that of meta.k8s.io/v1beta1 */
+    bool beta;   /* the Table or metadata is wanted as meta.k8s.io/v1beta1 */
     bool pretty; /* indented JSON */
 };
 
@@ -34,7 +34,9 @@ enum {
     ACCEPT_TABLE = 2,
     ACCEPT_METADATA = 4,
     ACCEPT_STREAM = 8,
-    ACCEPT_BUILT_IN = 16, /* no offer: a built-in resource words one refusal differently */
+    /* This flag offers no form. It marks a built-in resource, for which upstream words one 406
+     * differently. */
+    ACCEPT_BUILT_IN = 16,
 };
 
 struct accept_clause {

@@ -22,7 +22,8 @@ struct audited_list {
 
 struct audited_list audited_list_begin(struct kube_request *r, const struct render *render);
 void audited_list_add(struct audited_list *list, const struct stored *object);
-/* Set reply_json, unless `metadata` is NULL because no list was sent, and free the items. */
+/* Stores the list in the request's reply_json for the audit event, and frees the items. If no list
+ * was sent, pass a NULL `metadata`, and nothing is stored. */
 void audited_list_end(struct audited_list *list, const struct list_metadata *metadata);
 
 /* `render` with the encoding of the audit log. */

@@ -14,7 +14,7 @@
 
 struct kube_type;
 
-/* What a body has to be. */
+/* The kind and version that a request's body must have. */
 struct kube_body_kind {
     const char *api_version;
     const char *kind;
@@ -39,11 +39,12 @@ struct kube_status *kube_body_decode(struct kube_request *r, struct val **out);
 
 /* Validate DeleteOptions. Errors: 422. */
 struct kube_status *kube_body_check_delete_options(struct arena *a, const struct val *options);
-/* kube_normalize for the request's kind, also if that is a custom one. A built-in object gets
- * its kind and apiVersion. Only a custom one can keep nulls. */
+/* Runs kube_normalize for the request's kind, also if that is a custom one. A built-in object gets
+ * its kind and apiVersion. `keep_nulls` has an effect only on a custom object. */
 MUST_CHECK const char *kube_body_normalize(struct kube_request *r, struct val *object,
                                            struct val *findings, bool keep_nulls);
-/* Warn about `findings` or ignore them. For fieldValidation=Strict, return the refusal's text. */
+/* Handles `findings`, the unknown and repeated fields, as the parameter fieldValidation asks. It
+ * warns or ignores them and returns NULL, or for Strict returns the text of the refusal. */
 MUST_CHECK const char *kube_body_report(struct kube_request *r, const struct val *findings);
 /* Why the kind and apiVersion in a built-in `object` do not fit the request; NULL when they do. */
 MUST_CHECK const char *kube_body_kind_error(struct kube_request *r, const struct val *object);

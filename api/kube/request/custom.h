@@ -18,13 +18,15 @@ struct kube_scale_paths {
 };
 
 struct kube_custom_hooks {
-    /* In the place of kube_normalize, with the same results: normalize metadata, and prune unknown
-     * fields and nulls. The result of an apply keeps its nulls, for validation to refuse. */
+    /* Replaces kube_normalize for a custom resource, and reports in the same way. It normalizes
+     * metadata, and prunes unknown fields and nulls. The result of an apply is passed with
+     * `keep_nulls`, so that validation can refuse its nulls. */
     const char *(*normalize)(struct arena *a, const struct kube_resource *resource,
                              struct val *object, struct val *findings, bool keep_nulls);
     void (*apply_defaults)(struct arena *a, const struct kube_resource *resource,
                            struct val *object);
-    /* For kube_prepare and kube_validate. They also check `kind` and `apiVersion`. */
+    /* Returns the rules that kube_prepare and kube_validate use for the resource. These rules also
+     * check `kind` and `apiVersion`. */
     const struct kube_rules *(*rules)(const struct kube_resource *resource);
     struct kube_scale_paths (*scale_paths)(const struct kube_resource *resource);
     /* Another version of the same definition, served or not; NULL when it has none of this name. */

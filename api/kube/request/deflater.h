@@ -13,9 +13,10 @@ struct deflater; /* opaque */
 
 struct deflater *deflater_create(void);
 void deflater_destroy(struct deflater **deflater);
-/* Append what `piece`, of less than 4 GiB, yields so far. Nothing may follow the `last` one. */
+/* Compresses `piece`, of less than 4 GiB, and appends the output that is ready so far. No piece may
+ * follow the `last` one. */
 void deflater_add(struct deflater *deflater, struct slice piece, bool last, struct bytes *out);
-/* Append all that is pending. The output then ends with a whole block, on a byte. */
+/* Appends all pending output. It then ends with a whole deflate block, at a byte boundary. */
 void deflater_flush(struct deflater *deflater, struct bytes *out);
 /* Append `text` as deflate blocks that stand alone and end at a byte. None is marked as the last. */
 void deflater_add_blocks(struct slice text, struct bytes *out);

@@ -13,12 +13,14 @@
 
 struct kube_gzip; /* opaque */
 
-/* NULL when a body of `body_bytes` is sent as it is. Otherwise it adds the reply's headers. */
+/* Returns a compressor and adds the reply's headers for gzip. Returns NULL if a body of
+ * `body_bytes` is to be sent uncompressed. */
 struct kube_gzip *kube_gzip_create(struct kube_request *r, size_t body_bytes);
 void kube_gzip_destroy(struct kube_gzip **gzip);
 /* The bytes to send for `piece`, valid until the next call. A NULL `gzip` returns `piece`. */
 struct slice kube_gzip_add(struct kube_gzip *gzip, struct slice piece, bool last);
-/* For a reply that is compressed in another way: whether it should be, and its headers. */
+/* For a caller that compresses the reply itself: the first tells whether it should, and the second
+ * adds the headers for gzip. */
 bool kube_gzip_applies(const struct kube_request *r, size_t body_bytes);
 void kube_gzip_add_headers(struct kube_request *r);
 

@@ -14,8 +14,8 @@
 
 struct packed {
     struct slice blocks;
-    size_t len;   /* of the text */
-    uint32_t crc; /* likewise */
+    size_t len;   /* the length of the uncompressed text */
+    uint32_t crc; /* the CRC-32 of the uncompressed text */
 };
 
 struct packer;   /* opaque */
@@ -25,9 +25,10 @@ struct packer *packer_create(void);
 void packer_destroy(struct packer **packer);
 /* Compress `text` into the arena. This does not add it to the file. */
 struct packed packer_compress(struct packer *packer, struct arena *a, struct slice text);
-/* Append to the file. Returns the offset of the piece's blocks in it. */
+/* Appends a compressed piece to the gzip file. Returns the offset of the piece's blocks in the
+ * file. */
 size_t packer_add(struct packer *packer, struct packed piece);
-/* Append a few bytes as they are. */
+/* Appends a short text to the file without compressing it. */
 void packer_add_text(struct packer *packer, struct slice text);
 /* The complete file; *len is the length of its text. Call it once. */
 struct buf *packer_finish(struct packer *packer, size_t *len);

@@ -10,8 +10,10 @@
 #include "api/kube/request/server.h"
 
 struct reload_subject {
-    const char *name;   /* "authentication"; NULL: nothing is recorded */
-    const char *plugin; /* the label of that name; may be NULL */
+    /* The SUBJECT in the metrics' names, such as "authentication". With NULL nothing is
+     * recorded. */
+    const char *name;
+    const char *plugin; /* the value of the metrics' label `plugin`; NULL: no such label */
 };
 
 enum reload_outcome { RELOAD_FIRST, RELOAD_TAKEN, RELOAD_REFUSED };

@@ -18,12 +18,12 @@ enum row_object { ROW_METADATA, ROW_OBJECT, ROW_NONE }; /* the parameter include
 struct render {
     struct kube_form form;
     const struct kube_server *server;
-    const struct kube_resource *resource; /* NULL for other paths */
+    const struct kube_resource *resource; /* NULL if the request's path names no resource */
     const struct kube_type *type;
     const char *api_version, *kind;
-    bool reduces_pods;    /* see reduced_pod.h */
-    const char *own_node; /* whose pods stay whole even so; may be NULL */
-    /* Tables only. */
+    bool reduces_pods;    /* pods are cut down to their network fields; see reduced_pod.h */
+    const char *own_node; /* pods of this node are never cut down; may be NULL */
+    /* The following fields are used only when the reply is a Table. */
     const struct kube_table *table;
     enum row_object row_object;
     bool without_columns;
@@ -31,17 +31,19 @@ struct render {
 };
 
 struct list_metadata {
-    int64_t revision;           /* 0: none */
+    int64_t revision;           /* the list's resourceVersion; 0: none */
     const char *continue_token; /* may be NULL */
-    int64_t remaining;          /* 0: unknown */
+    int64_t remaining;          /* remainingItemCount; 0: unknown */
 };
 
 /* Prepare for objects of r->resource, or of r->subresource if there is one. Fails with 400. */
 struct kube_status *render_init(struct render *render, struct kube_request *r,
                                 const struct kube_form *form);
-/* Fails with 406 when the shape is that of a list and the reply is none, or the reverse. */
+/* Fails with 406 if the client asked for a list's shape, such as PartialObjectMetadataList, and the
+ * reply is no `list`, or the reverse. */
 struct kube_status *render_check_shape(const struct render *render, struct arena *a, bool list);
-/* The failure to report after a function has returned false. */
+/* Returns the failure to report when a render function has returned false for the damaged
+ * `object`. */
 struct kube_status *render_failure(struct arena *a, const struct stored *object);
 
 /* Append a whole document. Compact JSON ends with a line feed. */
@@ -59,8 +61,9 @@ bool render_needs_all_items(const struct render *render);
 /* Append all items of a list, in the order of the table if that has its own. */
 struct kube_status *render_items(struct bytes *out, struct arena *a, const struct render *render,
                                  const struct stored *items, size_t n_items);
-/* What stands before and behind the items. Protobuf needs their exact size; the other encodings
- * only need to know whether it is 0. */
+/* Sets *head and *tail to the bytes of a list before and after its items. For protobuf,
+ * `items_bytes` must be the items' exact size. The other encodings only need to know whether it is
+ * 0. */
 void render_frame(struct arena *a, const struct render *render,
                   const struct list_metadata *metadata, size_t items_bytes, struct slice *head,
                   struct slice *tail);

@@ -18,14 +18,16 @@ struct kube_type;
 struct list_metadata;
 struct render;
 
-/* The form of the reply, or 406. A handler that writes calls it first; `out` may be NULL. */
+/* Chooses the reply's form from the Accept header, or fails with 406. A handler that writes calls
+ * it first, so that the failure comes before the write. `out` may be NULL. */
 struct kube_status *kube_negotiate(struct kube_request *r, struct kube_form *out);
 
-/* An object of r->resource as bytes. This is the fast path. */
+/* Replies with an object of r->resource, given as its stored JSON. This is the fast path. */
 struct kube_status *kube_reply_stored(struct kube_request *r, int code,
                                       const struct stored *object);
-/* A normalized tree of `type` with its kind and apiVersion: a Scale, a review, a discovery
- * document. A NULL type prints the tree as it is, and has no protobuf. */
+/* Replies with a normalized tree of `type` that has its kind and apiVersion, such as a Scale, a
+ * review or a discovery document. With a NULL type, the tree is printed as it is, and cannot be
+ * sent as protobuf. */
 struct kube_status *kube_reply_tree(struct kube_request *r, int code, const struct kube_type *type,
                                     struct val *object);
 /* A list of r->resource with the code 200, as deletecollection answers. */
@@ -34,9 +36,10 @@ struct kube_status *kube_reply_list(struct kube_request *r, const struct stored 
 /* The same for items that are rendered already (render.h). It frees `items`. */
 void kube_reply_items(struct kube_request *r, const struct render *render,
                       const struct list_metadata *metadata, struct bytes *items);
-/* A Status, of failure or success. When the client accepts nothing, it gets JSON. */
+/* Replies with a Status, of failure or success. If the client accepts none of the encodings, it
+ * gets JSON. */
 void kube_reply_status(struct kube_request *r, const struct kube_status *status);
-/* Bytes as they are. `content_type` may be NULL. Never compressed. */
+/* Replies with `body` as it is, and never compresses it. `content_type` may be NULL. */
 void kube_reply_bytes(struct kube_request *r, int code, const char *content_type,
                       struct slice body);
 /* The same, but with gzip when the body is large and the client accepts it. */

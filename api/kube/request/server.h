@@ -20,7 +20,7 @@
 
 #define KUBE_BUILD_VERSION KUBE_VERSION "+pintle." PINTLE_VERSION
 #define KUBE_LOOPS_MAX 64u
-#define KUBE_UID_BYTES 37u /* with the NUL */
+#define KUBE_UID_BYTES 37u /* the size of a UUID's text, with its NUL */
 
 struct kube_settings {
     const char *advertise_address;
@@ -35,7 +35,7 @@ struct kube_settings {
 
 struct kube_server {
     struct kube_settings settings;
-    struct kube_server *primary;  /* that of loop 0, which may be this one */
+    struct kube_server *primary;  /* the server of loop 0, the primary loop; may be this one */
     uint32_t loop_index, n_loops; /* n_loops is 1 to KUBE_LOOPS_MAX */
     struct loop *loop;
     struct task_pool *tasks;
@@ -59,7 +59,7 @@ struct kube_server {
     struct kube_housekeeping *housekeeping;
     const struct kube_custom_hooks *custom_hooks; /* see custom.h */
 
-    uint64_t random[128]; /* private: drawn from the kernel in one call */
+    uint64_t random[128]; /* private: random words that were read from the kernel in one call */
     size_t n_random;      /* private: unused words of `random` */
 };
 

@@ -3,8 +3,9 @@
  * What        The handshake, and messages in both directions. Pings are answered.
  * Callers     watches (api/kube/read); logs, exec and port forwarding (api/kube/connect).
  * Thread      the server's loop.
- * Invariants  The exchange stays the caller's for http_stream_queued, http_stream_on_written,
- *             http_body_pause and http_exchange_on_drain. The socket sets http_exchange_on_gone.
+ * Invariants  The caller may still use the HTTP exchange for http_stream_queued,
+ *             http_stream_on_written, http_body_pause and http_exchange_on_drain. The socket sets
+ *             http_exchange_on_gone.
  */
 #ifndef API_KUBE_REQUEST_SOCKET_H
 #define API_KUBE_REQUEST_SOCKET_H

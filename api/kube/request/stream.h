@@ -24,8 +24,8 @@ struct kube_stream {
     bool has_begun, is_abandoned, is_woken;
 };
 
-/* Send `pending` if it makes a piece. It may suspend. False once the client has gone or the deadline
- * has passed: the caller may skip to kube_stream_end. */
+/* Sends `pending` once it has STREAM_PIECE_BYTES. It may suspend. Returns false once the client has
+ * gone or the deadline has passed: the caller may then skip to kube_stream_end. */
 bool kube_stream_pass(struct kube_stream *stream);
 /* Send the rest, or break the reply off, and free the stream's memory. */
 void kube_stream_end(struct kube_stream *stream);

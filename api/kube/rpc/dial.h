@@ -18,7 +18,8 @@ int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t ti
 /* Suspend until a socket has POLLIN or POLLOUT, or has failed. Returns false after the time, or
  * when the task's pool stops. */
 bool rpc_await_socket(struct task *task, int fd, int events, uint64_t timeout_ms);
-/* The rest of a timeout that began at that time of the loop. UINT64_MAX stays as it is. */
+/* Returns what is left of `timeout_ms`, which began at `began_ms` on the loop's clock. UINT64_MAX,
+ * which means no timeout, stays as it is. */
 uint64_t rpc_time_left(const struct task *task, uint64_t began_ms, uint64_t timeout_ms);
 /* Whether a program listens at a path. */
 bool rpc_socket_answers(struct task *task, struct arena *a, const char *path);

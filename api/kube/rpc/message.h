@@ -12,7 +12,7 @@
 
 #include "api/kube/object/val.h"
 
-#define RPC_VALUES_MAX 1000000u /* in one decoded message; over: it counts as malformed */
+#define RPC_VALUES_MAX 1000000u /* a message with more values is refused as malformed */
 
 enum rpc_kind { RPC_STRING, RPC_INT, RPC_BOOL, RPC_ENUM, RPC_MESSAGE, RPC_STRING_MAP };
 
@@ -21,8 +21,9 @@ struct rpc_field {
     const char *name;
     enum rpc_kind kind;
     bool repeated;
-    const struct rpc_field *message; /* RPC_MESSAGE; NULL: a type without fields */
-    const char *const *names;        /* RPC_ENUM: by value. Any other value is decoded as "". */
+    const struct rpc_field *message; /* RPC_MESSAGE: its type; NULL if that has no fields */
+    /* For RPC_ENUM, the names indexed by value. A value without a name is decoded as "". */
+    const char *const *names;
 };
 
 /* Rows of a table. `kind` is STRING, INT, BOOL or STRING_MAP. */

@@ -11,7 +11,8 @@
 #include "api/kube/rpc/message.h"
 #include "api/task/task.h"
 
-#define RPC_HELD_BYTES_MAX ((size_t)64 << 20) /* of unread replies; over: the last call fails */
+/* The most bytes of unread replies that a channel holds. The call that exceeds this fails. */
+#define RPC_HELD_BYTES_MAX ((size_t)64 << 20)
 #define RPC_NO_TIMEOUT UINT64_MAX
 
 /* The status codes that callers tell apart. */
@@ -31,32 +32,33 @@ struct rpc_channel; /* opaque */
 
 struct rpc_method {
     const char *path;                        /* "/package.Service/Method" */
-    const struct rpc_field *request, *reply; /* NULL: no fields */
+    const struct rpc_field *request, *reply; /* the messages' types; NULL: it has no fields */
 };
 
 struct rpc_options {
-    uint64_t timeout_ms; /* with connecting; 0: the channel's */
+    uint64_t timeout_ms; /* includes connecting; 0: the channel's default */
     const bool *cancel;  /* may be NULL; set it and wake the task to end the call */
-    /* For a stream of replies; may be NULL. It is called outside the task, with a scratch arena,
-     * and must not close the channel. The end of such a call is always a failure. */
+    /* If set, the call is a server stream, and this is called for each reply. It runs outside the
+     * task, with a scratch arena, and must not close the channel. The end of such a call is always
+     * reported as a failure. */
     void (*each)(void *arg, struct arena *a, const struct val *reply);
     void *arg;
 };
 
-/* In the caller's arena. */
+/* The result of a call. All that it points to is in the caller's arena. */
 struct rpc_result {
     struct val *reply;       /* NULL after a failure */
     uint32_t code;           /* 0 after a success */
     const char *error;       /* NULL, or "rpc error: code = NotFound desc = ..." */
-    const char *description; /* NULL, or the text behind "desc = " */
+    const char *description; /* NULL, or the part of `error` after "desc = " */
 };
 
 /* `target` is as for rpc_dial. `timeout_ms` is the default of its calls. */
 struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms);
 /* Shutdown: fail the running calls and all later ones. Call it while the loop still runs. */
 void rpc_channel_stop(struct rpc_channel *channel);
-/* Running calls fail; one to a host must not be connecting. Unless the channel was stopped, the
- * loop has to run. */
+/* Destroys the channel, and makes running calls fail. No call may be in the middle of connecting to
+ * a "host:port" target. Unless rpc_channel_stop was called before, the loop must still run. */
 void rpc_channel_destroy(struct rpc_channel **channel);
 /* Before the first call: replace Pintle's user agent. `agent` is borrowed until the channel's end. */
 void rpc_channel_set_agent(struct rpc_channel *channel, const char *agent);

@@ -20,7 +20,8 @@ bool kube_may_change_as_read(const struct kube_resource *resource, struct slice 
 void kube_complete_as_read(struct arena *a, const struct kube_resource *resource,
                            struct val *object, const char *const *service_ranges);
 
-/* Give the spec of a claim the one of dataSource and dataSourceRef that it lacks. */
+/* If a PersistentVolumeClaim's spec has only one of dataSource and dataSourceRef, fills in the
+ * other from it. */
 void kube_mirror_data_sources(struct arena *a, struct val *spec);
 
 #endif

@@ -10,7 +10,8 @@
 #include "api/kube/object/status.h"
 
 struct kube_status *binding_validate(struct arena *a, struct val *binding);
-/* `pod` has the binding's node and annotations, which `unbound` lacks. */
+/* Validates what a Binding adds to a pod. `pod` has the binding's node and annotations, and
+ * `unbound` is the same pod without them. */
 struct kube_status *binding_validate_pod(struct arena *a, struct val *pod,
                                          const struct val *unbound);
 

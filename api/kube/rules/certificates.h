@@ -11,21 +11,22 @@
 
 #define POD_CERTIFICATE_LIFE_MIN_S 3600
 
-/* groups/signing_request.c: at a signer's name that is not empty. */
+/* Validates the signer name at the cursor, which must not be empty. It is in
+ * groups/signing_request.c. */
 check_fn check_signer_name;
 
 /* --- groups/trust_bundle.c --- */
 
 extern const struct field_rule trust_bundle_fields[];
-/* At the name of a bundle in a projection. */
+/* Validates the name of a ClusterTrustBundle in a pod's projected volume. */
 check_fn check_trust_bundle_reference;
 
 /* --- groups/pod_certificate.c --- */
 
 extern const struct field_rule pod_certificate_fields[], pod_certificate_status[];
-/* At the annotations that a pod passes to its signer. */
+/* Validates the annotations that a pod passes to its certificate's signer. */
 check_fn check_user_annotations;
-/* The longest life that may be asked of this signer. */
+/* Returns the longest certificate lifetime, in seconds, that may be requested from this signer. */
 int64_t pod_certificate_life_max_s(const char *signer);
 
 #endif

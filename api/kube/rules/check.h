@@ -20,25 +20,27 @@
 struct check {
     struct kube_change *change; /* collects causes and warnings */
     struct arena *arena;
-    const struct val *v;   /* may be NULL */
-    const struct val *old; /* at the same path and list index; NULL for a map's members */
+    const struct val *v; /* the value that is being checked; NULL if it is absent */
+    /* The stored object's value at the same path and list index. It is NULL for a map's member that
+     * CHECK_EACH or CHECK_KEY has led to. */
+    const struct val *old;
     const struct check *parent;
     const void *context; /* for a hook's own use; cursors below inherit it */
     enum { STEP_FIELD, STEP_INDEX, STEP_KEY } step;
-    const char *name; /* FIELD, KEY */
-    size_t index;     /* of a child in CHECK_EACH */
+    const char *name; /* the field's name for STEP_FIELD, or the map's key for STEP_KEY */
+    size_t index;     /* the position of the child that CHECK_EACH is visiting */
 };
 
 /* --- cursors; those from macros live until the end of the enclosing block --- */
 
-/* At change->object. Only `arena` and `object` of the change have to be set. */
+/* Returns a cursor at change->object. Only `arena` and `object` of the change have to be set. */
 struct check check_root(struct kube_change *change);
 #define CHECK_AT(c, path) CHECK_AS(c, path, path)
-/* The value at `path`, reported under the name `shown`. */
+/* A cursor at the value at `path`, whose errors are reported under the name `shown`. */
 #define CHECK_AS(c, path, shown) check_step(&(struct check){0}, c, path, shown)
-/* Any value, reported under the name `shown`. */
+/* A cursor at any `value`, whose errors are reported as if it were the field `shown` of `c`. */
 #define CHECK_VALUE(c, shown, value) check_step_value(&(struct check){0}, c, shown, value)
-/* The member of a map, reported as [key]. */
+/* A cursor at the member `key` of a map, whose errors are reported under the path [key]. */
 #define CHECK_KEY(c, key) check_step_key(&(struct check){0}, c, key)
 /* Visit the elements of a list as [index], or the members of a map as [key]. */
 #define CHECK_EACH(item, c, path)                                                                  \
@@ -62,7 +64,7 @@ void check_all(const struct check *c, const char *path, check_fn *fn);
  * This keeps objects changeable that were stored under older, looser rules. */
 void check_new_faults(const struct check *c, check_fn *fn);
 
-/* "spec.containers[0].name" */
+/* Returns the full field path of `path` below the cursor, such as "spec.containers[0].name". */
 const char *check_path(const struct check *c, const char *path);
 bool check_is_update(const struct check *c);
 /* Whether this is an update that changes the value. */
@@ -96,33 +98,35 @@ enum cause_type {
     CAUSE_INTERNAL,
 };
 
-/* Any cause. `shown` is the bad value as it is to be printed, or NULL. */
+/* Reports an error of any type. `shown` is the bad value as it is to be printed, or NULL. */
 void cause_add(const struct check *c, const char *path, enum cause_type type, const char *shown,
                const char *detail);
 void cause_required(const struct check *c, const char *path, const char *detail);
 void cause_forbidden(const struct check *c, const char *path, const char *fmt, ...)
     PRINTF_LIKE(3, 4);
-/* "Invalid value: ", showing the value at `path`; or showing the given value. */
+/* These report "Invalid value: ". The first shows the value at `path`, and the others show the
+ * given `value`. */
 void cause_invalid(const struct check *c, const char *path, const char *fmt, ...) PRINTF_LIKE(3, 4);
 void cause_invalid_str(const struct check *c, const char *path, const char *value, const char *fmt,
                        ...) PRINTF_LIKE(4, 5);
 void cause_invalid_int(const struct check *c, const char *path, int64_t value, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
-/* Here NULL is shown as null. */
+/* As cause_invalid, showing `value`. A NULL value is shown as null. */
 void cause_invalid_val(const struct check *c, const char *path, const struct val *value,
                        const char *fmt, ...) PRINTF_LIKE(4, 5);
 void cause_unsupported(const struct check *c, const char *path, const char *const *supported);
 void cause_duplicate(const struct check *c, const char *path);
 void cause_not_found(const struct check *c, const char *path);
 void cause_too_long(const struct check *c, const char *path, size_t bytes_max);
-/* The warning "path: text". */
+/* Adds a warning for the client, in the form "path: text". */
 void check_warn(const struct check *c, const char *path, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
 /* --- single values --- */
 
-/* Present, and neither an empty string nor an empty list. */
+/* Reports Required unless the value is present, and is neither an empty string nor an empty
+ * list. */
 bool check_required(const struct check *c, const char *path);
-/* Absent or an empty list; else Forbidden with `detail`. */
+/* Reports Forbidden with `detail`, unless the value is absent or an empty list. */
 bool check_absent(const struct check *c, const char *path, const char *detail);
 
 /* The _optional forms accept an absent value. The _required forms start with check_required. */
@@ -141,27 +145,29 @@ bool check_text_caseless(const struct check *c, const char *path, struct slice t
 bool check_faults(const struct check *c, const char *path, struct slice text,
                   struct name_faults faults);
 
-/* Invalid with `detail`, unless the condition holds. */
+/* Reports Invalid with `detail`, unless `holds` is true. */
 bool check_that(const struct check *c, const char *path, bool holds, const char *detail);
 bool check_nonnegative(const struct check *c, const char *path); /* an integer or a quantity */
 bool check_positive(const struct check *c, const char *path);
-/* "must be between 1 and 5, inclusive" */
+/* Checks that an integer is within the bounds. The error reads "must be between 1 and 5,
+ * inclusive". */
 bool check_range(const struct check *c, const char *path, int64_t min, int64_t max);
 bool check_port(const struct check *c, const char *path); /* a number, or the name of a port */
 bool check_max_bytes(const struct check *c, const char *path, size_t max);
 bool check_max_items(const struct check *c, const char *path, size_t max);
-/* "field is immutable"; accepts every create. */
+/* Reports "field is immutable" if an update changes the value. A create always passes. */
 bool check_immutable(const struct check *c, const char *path);
 /* Add the string to `seen`, which starts as {.arena = c->arena}; a second one is a Duplicate. */
 bool check_unique(const struct check *c, const char *path, struct dict *seen);
 /* How many of the members are present. */
 size_t check_count_set(const struct check *c, const char *const *members);
 
-/* Old fields accept any unambiguous spelling, and the stored value. New ones are canonical. */
+/* How an IP address may be spelled. Older API fields accept any unambiguous spelling, and also the
+ * value that is already stored. Newer fields demand the canonical form. */
 enum ip_spelling { IP_UNAMBIGUOUS, IP_CANONICAL };
 bool check_ip(const struct check *c, const char *path, enum ip_spelling spelling);
 bool check_cidr(const struct check *c, const char *path, enum ip_spelling spelling);
-/* An address that is not unspecified, loopback or link-local. */
+/* Checks that an endpoint's address is not unspecified, loopback or link-local. */
 bool check_endpoint_ip(const struct check *c, const char *path);
 /* Warn about an address or a range that is not spelled canonically. */
 void check_warn_ip(const struct check *c, const char *path);
@@ -179,10 +185,11 @@ void check_label_value(const struct check *c);
 void check_finalizer_domain(const struct check *c);
 void check_field_manager(const struct check *c, const char *path);
 void check_conditions(const struct check *c);
-/* ObjectMeta, as a create and as an update check it. */
+/* These validate ObjectMeta. The first has the checks for a create, and the second those for an
+ * update. */
 void check_metadata(const struct check *c, bool namespaced, enum name_format name);
 void check_metadata_update(const struct check *c);
-/* The metadata of a claim's template: labels and annotations, and nothing else. */
+/* Validates the metadata of a claim's template, which may have only labels and annotations. */
 void check_template_metadata(const struct check *c);
 
 /* The clientConfig of an admission or conversion webhook. */
@@ -195,7 +202,7 @@ void check_warn_pod_template(const struct check *c);
 void check_tolerations(const struct check *c);
 void check_node_selector(const struct check *c);
 void check_container_resources(const struct check *c);     /* ResourceRequirements */
-void check_container_resource_name(const struct check *c); /* at a string */
+void check_container_resource_name(const struct check *c); /* the cursor is at the name */
 void check_claim_spec(const struct check *c);
 void check_warn_claim_spec(const struct check *c);
 void check_inline_volume_spec(const struct check *c); /* a PersistentVolumeSpec */

@@ -13,7 +13,8 @@
 /* Convert the normalized `object` in place and set its apiVersion. `from` and `to` are API
  * versions such as "autoscaling/v2". Between any other two versions only apiVersion changes. */
 void kube_convert(struct arena *a, struct val *object, const char *from, const char *to);
-/* To autoscaling/v2. The old version has the metrics of v1's annotations as fields. */
+/* Converts an autoscaler from autoscaling/v2beta1 to v2. The fields of v2beta1's metrics have the
+ * form that autoscaling/v1 uses in its annotations. */
 void kube_convert_v2beta1_autoscaler(struct arena *a, struct val *object);
 
 /* Remove the annotations that only the autoscaling/v1 form of an autoscaler may have. */

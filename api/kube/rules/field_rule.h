@@ -14,17 +14,18 @@
 #include "api/kube/rules/check.h"
 
 struct field_bounds {
-    int64_t min, max;    /* of an integer or a quantity */
-    const char *at_most; /* or the path of a field that is the maximum */
+    int64_t min, max;    /* inclusive bounds of an integer or a quantity */
+    const char *at_most; /* if set, the path of another field whose value is the maximum */
 };
 
 struct field_rule {
     const char *path; /* "" is the struct itself */
 
-    /* The row applies only if all of these hold. Their paths start at the struct too. */
-    const char *when;   /* this field is set, */
-    const char *is;     /* and, if given, is this string */
-    const char *unless; /* this field is not set */
+    /* The row applies only if all of the following conditions hold. Their paths start at the
+     * struct, as `path` does. */
+    const char *when;   /* the field at this path must be set */
+    const char *is;     /* if given, the field at `when` must equal this string */
+    const char *unless; /* the field at this path must not be set */
     bool (*applies)(const struct check *c);
     enum {
         ON_ANY_WRITE,
@@ -34,23 +35,34 @@ struct field_rule {
         ON_NEW_VALUE, /* a create or a change, so a value from an older server may stay */
     } on;
 
-    /* A field that is not set ends the row: with a cause if it is `required`, else silently. */
-    bool always;          /* go on with the zero value instead */
-    const char *required; /* the cause's detail; an empty string counts as not set here */
+    /* If the field is not set, the rest of the row is skipped. That is an error only if the row has
+     * `required`. */
+    bool always; /* do not skip an unset field, but check its zero value */
+    /* If not NULL, the field is required, and this is the error's detail. A field with an empty
+     * string then counts as not set. */
+    const char *required;
 
-    const char *forbidden; /* details of causes that the row always reports, */
-    const char *invalid;   /* this one only outside `bounds` if there are any */
+    /* If set, the row reports Forbidden with this detail. */
+    const char *forbidden;
+    /* If set, the row reports Invalid with this detail. With `bounds`, it does so only for a value
+     * outside them. */
+    const char *invalid;
     const struct field_bounds *bounds;
     const char *const *one_of;
     const enum name_format *format;
-    const char *lone_wildcard; /* a "*" stands alone in the list; what the elements are called */
+    /* If set, a "*" must be the list's only element. The string is what the error calls the
+     * elements, such as "verbs". */
+    const char *lone_wildcard;
     uint32_t max_bytes;
-    uint32_t max_items; /* more end the row */
+    uint32_t max_items; /* a longer list is an error, and the rest of the row is skipped */
     check_fn *check;
     const struct field_rule *fields;
-    const struct field_rule *each; /* for the children of a list or map */
-    const char *unique;            /* a path in each element; a duplicate is reported there */
-    const char *key;               /* the same, but it is reported at the element */
+    const struct field_rule *each; /* rules for each child of a list or map */
+    /* The path of a field that must differ between the elements of a list. A duplicate is reported
+     * at that field. */
+    const char *unique;
+    /* As `unique`, but a duplicate is reported at the element, not at its field. */
+    const char *key;
 };
 
 /* clang-format off */
@@ -73,7 +85,7 @@ struct field_rule {
 
 /* Apply a table to the struct at the cursor. */
 void check_fields(const struct check *c, const struct field_rule *rules);
-/* "field is immutable", with null in place of the value. */
+/* Reports "field is immutable", and shows null in place of the value. */
 void cause_immutable_unshown(const struct check *c);
 bool field_is_set(const struct val *v, const char *path);
 

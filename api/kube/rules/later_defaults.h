@@ -16,22 +16,26 @@
 
 #define LATER_DEFAULTS_MAX 64u
 
-/* The default of a field, wherever a struct of `type` occurs. It has to mean what the field's
- * absence meant. The field is a pointer or has no valid zero value, and is not `always` printed.
- * A field of an embedded struct needs a row for each type that embeds it. */
+/* The default of a field, wherever a struct of `type` occurs. The default must mean what the
+ * field's absence meant before. The field must be a pointer in Go or have no valid zero value, and
+ * must not be one that JSON always prints. A field of an embedded struct needs a row for each type
+ * that embeds it. */
 struct later_default {
     const struct kube_type *type;
     const char *field;
-    const char *json;                /* a scalar, as the encoder writes it */
-    const char *gate;                /* a switch of gates.txt; NULL: always */
-    const struct kube_type *only_in; /* a kind, such as Pod without its templates; NULL: all */
-    struct {                         /* optional: not inside such a struct with another string */
+    const char *json; /* the default value: a scalar, as the JSON encoder writes it */
+    const char *gate; /* the feature gate that it needs; NULL: none */
+    /* If set, the default applies only in objects of this kind, such as Pods but not pod
+     * templates. */
+    const struct kube_type *only_in;
+    struct { /* optional: inside a struct of `type`, it applies only if `field` is `value` */
         const struct kube_type *type;
         const char *field, *value;
     } only_if;
 };
 
-/* later_defaults_table.c. It ends with a row of zeros. A test may link its own in its place. */
+/* All later defaults, ending with a row of zeros. The table is in later_defaults_table.c, and a
+ * test may link its own in its place. */
 extern const struct later_default later_default_table[];
 
 struct later_defaults; /* opaque: the rows whose gates are on, and the types that lead to them */
@@ -39,8 +43,9 @@ struct later_defaults; /* opaque: the rows whose gates are on, and the types tha
 struct later_defaults *later_defaults_create(const struct kube_gates *gates);
 void later_defaults_destroy(struct later_defaults **later);
 
-/* In these three, `type` is a kind, and `later` may be NULL for none. They do nothing for a kind
- * that no row concerns. The JSON is compact, and is itself the result if nothing changes. */
+/* These three add the later defaults to a tree, add them to compact JSON, and remove them from
+ * compact JSON. `type` is that of the whole object, and a NULL `later` has no defaults. If nothing
+ * changes, the result is `json` itself. */
 void later_defaults_apply(const struct later_defaults *later, struct arena *a,
                           const struct kube_type *type, struct val *object);
 struct slice later_defaults_fill(const struct later_defaults *later, struct arena *a,

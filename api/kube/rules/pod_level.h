@@ -11,9 +11,11 @@
 
 #include "api/kube/rules/rules.h"
 
-/* The defaults without the gate, for a pod that has all its others. */
+/* Sets the defaults of spec.resources as they are with the gate off. The pod must have all its
+ * other defaults already. */
 void pod_level_default_early(struct arena *a, struct val *pod);
-/* For a decoded object of any type: the same, if it is a pod and the gate is off. */
+/* Calls pod_level_default_early if the decoded object is a pod and the gate is off. Otherwise it
+ * does nothing. */
 void pod_level_default_decoded(struct arena *a, const struct kube_gates *gates,
                                const struct kube_type *type, struct val *object);
 

@@ -13,25 +13,29 @@
 #include "api/kube/object/status.h"
 #include "api/kube/schema/resource.h"
 
-#define KUBE_WARNINGS_MAX 256u         /* of one write; further ones are dropped */
-#define KUBE_WARNINGS_BYTES_MAX 65536u /* of their text; likewise */
+#define KUBE_WARNINGS_MAX 256u         /* warnings of one write; further ones are dropped */
+#define KUBE_WARNINGS_BYTES_MAX 65536u /* their total size; further ones are dropped */
 
 struct check;
 
 /* One create or update. Zero-initialise, then fill the inputs. */
 struct kube_change {
     struct arena *arena;
-    const struct kube_resource *resource; /* of the URL; both objects have its type */
+    const struct kube_resource *resource; /* the one in the URL; `object` and `old` have its type */
     const struct kube_rules *rules;       /* NULL: kube_rules_find(resource) */
-    const char *subresource;              /* NULL or "" for the object itself, also for a scale */
+    /* NULL or "" for a write to the object itself, and also for a write to its scale. */
+    const char *subresource;
     struct val *object;
-    const struct val *old;          /* with its resourceVersion; NULL for a create */
-    const struct val *user;         /* UserInfo: username, uid, groups, extra; may be NULL */
-    int64_t now_s;                  /* Unix time */
-    bool allow_privileged;          /* --allow-privileged */
-    bool has_stored_expressions;    /* its CEL counts as stored, so it only has to compile */
+    const struct val *old;  /* the stored object, with resourceVersion; NULL for a create */
+    const struct val *user; /* UserInfo: username, uid, groups, extra; may be NULL */
+    int64_t now_s;          /* Unix time */
+    bool allow_privileged;  /* --allow-privileged */
+    /* If set, the object's CEL expressions are treated as already stored, so they only have to
+     * compile under the lenient rules. */
+    bool has_stored_expressions;
     const struct kube_gates *gates; /* see schema/gates.h; may be NULL */
-    void (*pause)(void *arg);       /* as in struct cel_run; may be NULL */
+    /* Called now and then in a long validation, to let other tasks run. It may be NULL. */
+    void (*pause)(void *arg);
     void *pause_arg;
     /* Outputs. */
     struct kube_causes causes;
@@ -44,34 +48,38 @@ struct kube_change {
 struct kube_rules {
     const char *group;
     const char *plural;
-    enum name_format name; /* of metadata.name; NAME_DNS_SUBDOMAIN unless given */
+    enum name_format name; /* the format of metadata.name; NAME_DNS_SUBDOMAIN unless given */
     /* Runs after the common preparation and before the generation is counted. */
     void (*prepare)(struct kube_change *change);
     void (*validate)(const struct check *c);
     /* Runs only for a valid object. */
     void (*warn)(const struct check *c);
-    /* These two replace the three above for any subresource. Validation may add warnings. */
+    /* For a write to any subresource, these two are called instead of `prepare`, `validate` and
+     * `warn`. validate_subresource may add warnings. */
     void (*prepare_subresource)(struct kube_change *change);
     void (*validate_subresource)(const struct check *c);
-    /* How often upstream repeats the metadata checks of an update in the kind's own validation. */
+    /* In an update, upstream runs some checks of the metadata a second time in the kind's own
+     * validation, and reports their errors twice. This says which, so that the errors here are the
+     * same. */
     enum {
-        META_BOTH_AGAIN,   /* those of an update and those of a create */
-        META_UPDATE_AGAIN, /* only those of an update */
-        META_CREATE_AGAIN, /* only those of a create */
-        META_ONCE,         /* none, and the name is any path segment */
+        META_BOTH_AGAIN,   /* it repeats the checks for an update and those for a create */
+        META_UPDATE_AGAIN, /* it repeats only the checks for an update */
+        META_CREATE_AGAIN, /* it repeats only the checks for a create */
+        META_ONCE,         /* it repeats none, and the name may be any path segment */
     } metadata;
-    const void *context; /* for hooks that are made at run time */
+    const void *context; /* data for hooks that are made at run time */
 };
 
 /* One default of a type, wherever the type occurs. The rows of a type apply in order, before those
  * of its members. A struct without a pointer gets its defaults even when it is absent. */
 struct kube_default {
-    const char *field; /* set when absent; NULL with `apply` */
+    const char *field; /* the field that gets `value` if it is absent; NULL if `apply` is set */
     const char *value; /* "true", "false", "{}", a whole number, or else the string itself */
     void (*apply)(struct arena *a, struct val *v);
 };
 
-/* KUBE_DEFAULTS(core_v1_Secret, DEFAULT("type", "Opaque"), DEFAULT_BY(merge_string_data)) */
+/* Declares the defaults of one type, as in KUBE_DEFAULTS(core_v1_Secret, DEFAULT("type", "Opaque"),
+ * DEFAULT_BY(merge_string_data)). */
 #define KUBE_DEFAULTS(type, ...)                                                                   \
     [KUBE_TYPE_##type] = (const struct kube_default[])                                             \
     {                                                                                              \
@@ -114,7 +122,8 @@ struct kube_status *kube_validate(struct kube_change *change);
 void kube_change_keep(struct kube_change *change, const char *path);
 /* For hooks: undo the client's changes to labels, annotations, finalizers and owners. */
 void kube_change_keep_metadata(struct kube_change *change);
-/* Add one warning, if there is room for it. */
+/* The first tells whether the limits leave room for another warning. The second adds one if they
+ * do. */
 bool kube_change_can_warn(const struct kube_change *change);
 void kube_change_warn(struct kube_change *change, const char *fmt, ...) PRINTF_LIKE(2, 3);
 

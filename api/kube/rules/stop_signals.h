@@ -10,7 +10,8 @@
 
 #include "api/kube/rules/rules.h"
 
-/* For a change of any kind. */
+/* Removes lifecycle.stopSignal from the containers of the written object, unless the stored object
+ * uses it already. The object may be of any kind. */
 void kube_drop_stop_signals(struct kube_change *change);
 
 #endif

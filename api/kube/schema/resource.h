@@ -29,8 +29,8 @@ enum kube_generation {
     KUBE_GENERATION_CONTENT = 1 << 0, /* a change outside metadata and status */
     KUBE_GENERATION_ANNOTATIONS = 1 << 1,
     KUBE_GENERATION_LABELS = 1 << 2,
-    KUBE_GENERATION_LATE = 1 << 3,  /* absent until the first change */
-    KUBE_GENERATION_FIXED = 1 << 4, /* stays 1 */
+    KUBE_GENERATION_LATE = 1 << 3,  /* the generation is absent until the first change */
+    KUBE_GENERATION_FIXED = 1 << 4, /* the generation always stays 1 */
 };
 
 /* The metadata that a write to /status may change. */
@@ -48,10 +48,11 @@ struct kube_column {
 
 struct kube_subresource {
     const char *name;
-    const char *group, *version, *api_version, *kind; /* of its body */
+    /* The group, version and kind of the object that the subresource takes and returns. */
+    const char *group, *version, *api_version, *kind;
     const struct kube_type *type;
     unsigned verbs;
-    const struct kube_column *columns; /* scale only */
+    const struct kube_column *columns; /* its Table's columns; only scale has any */
     size_t n_columns;
 };
 
@@ -66,14 +67,16 @@ struct kube_custom {
     _Atomic bool retired;     /* no longer in the registry, or about to leave it */
     _Atomic bool terminating; /* the definition is being deleted */
     void (*destroy)(struct kube_custom *custom);
-    /* The definition's revision. A newer value needs neither `as_read` nor `convert` if it has the
-     * wanted version and all its defaults. */
+    /* The revision of the definition. An object that was written after it needs neither `as_read`
+     * nor `convert`, if it has the wanted version and all its defaults. */
     int64_t as_stored_after;
-    /* False only if this JSON has all its defaults and well-formed metadata. NULL: always false. */
+    /* A quick test that returns false only if the stored JSON has all its defaults and well-formed
+     * metadata. If the pointer is NULL, that is assumed of every object. */
     bool (*may_lack_default)(const struct kube_resource *resource, const void *json, size_t len);
     bool calls_webhook; /* `convert` suspends for objects of another version */
-    /* What reading from the store does: repair the metadata of an object, and prune and default it
-     * in its own version, which may be any of the definition of `resource`. */
+    /* Does to an object what a read from the store must do: it repairs the metadata, and prunes and
+     * defaults the object in its own version. That may be any version of the definition of
+     * `resource`. */
     void (*as_read)(struct arena *a, const struct kube_resource *resource, struct val *object);
     /* Convert each object of the list in place to the version of `to`, and prune it. No defaults
      * are applied. `task` may be NULL when no webhook has to be called. */
@@ -91,7 +94,7 @@ struct kube_resource {
     const struct kube_type *type;
     const struct kube_type *list_type; /* NULL without list_kind, and for custom resources */
     bool namespaced;
-    unsigned verbs; /* enum kube_verb */
+    unsigned verbs; /* the supported verbs, as bits of enum kube_verb */
     const char *const *short_names;
     const char *const *categories;
     const char *const *field_selectors;
@@ -100,23 +103,28 @@ struct kube_resource {
     const struct kube_column *columns;
     size_t n_columns;
 
-    unsigned generation; /* enum kube_generation */
+    unsigned generation; /* bits of enum kube_generation */
     bool has_status;     /* it has the subresource status */
     enum kube_status_metadata status_metadata;
-    bool graceful;              /* gracePeriodSeconds counts */
-    bool delete_answers_object; /* else a Status */
+    bool graceful;              /* a delete honours gracePeriodSeconds */
+    bool delete_answers_object; /* a delete answers with the object, not with a Status */
     bool delete_orphans;        /* the default propagation policy is Orphan */
     bool put_creates;
     bool put_without_version;
 
-    const char *key;                    /* "/services/specs", behind /registry; NULL: not stored */
-    const struct kube_resource *stored; /* the resource whose form is stored; mostly itself */
-    const char *stored_as;              /* the apiVersion behind discovery's storageVersionHash */
-    const char *warning;                /* a deprecation warning for every request, or NULL */
+    /* The prefix of its keys in the store, after /registry, such as "/services/specs". It is NULL
+     * if the resource is not stored. */
+    const char *key;
+    /* The resource in whose version the objects are stored. For most resources that is the resource
+     * itself. */
+    const struct kube_resource *stored;
+    const char *stored_as; /* the apiVersion from which discovery computes storageVersionHash */
+    const char *warning;   /* a deprecation warning for every request, or NULL */
 
-    struct kube_custom *custom;   /* NULL when built in */
-    const struct val *definition; /* its element of the spec.versions of a definition; or NULL */
-    uint64_t definition_hash;     /* its val_hash */
+    struct kube_custom *custom; /* NULL when built in */
+    /* For a custom resource, its element of the definition's spec.versions. Otherwise NULL. */
+    const struct val *definition;
+    uint64_t definition_hash; /* the val_hash of `definition` */
 };
 
 extern const struct kube_resource kube_resources[KUBE_RESOURCE_COUNT]; /* in discovery order */
@@ -126,8 +134,9 @@ extern const struct kube_resource kube_resources[KUBE_RESOURCE_COUNT]; /* in dis
  */
 #define KUBE_RESOURCE(plural) (&kube_resources[KUBE_RESOURCE_##plural])
 
-extern const char *const kube_verb_names[]; /* by bit number, and a final NULL */
-/* The bit of "get"; 0 for an unknown verb. */
+extern const char *const kube_verb_names[]; /* indexed by the verb's bit number; ends with NULL */
+/* Returns the enum kube_verb bit for a verb's name, such as "get". Returns 0 for an unknown
+ * verb. */
 unsigned kube_verb_of(const char *name);
 /* NULL when the resource has no such subresource. */
 const struct kube_subresource *kube_subresource_find(const struct kube_resource *resource,
@@ -163,7 +172,7 @@ const struct kube_resource *kube_registry_at(const struct kube_registry *registr
 bool kube_registry_add(struct kube_registry *registry, const struct kube_resource *resource);
 /* Remove a resource, if it is there, and drop its reference. */
 void kube_registry_remove(struct kube_registry *registry, const struct kube_resource *resource);
-/* Grows with every addition and removal; never 0. */
+/* Returns a counter that grows whenever a resource is added or removed. It is never 0. */
 uint64_t kube_registry_generation(const struct kube_registry *registry);
 
 #endif

@@ -18,8 +18,10 @@
 #include "api/kube/schema/ids.h" /* generated: enum kube_type_id, enum kube_resource_id */
 #include "base/slice.h"
 
-#define KUBE_FIELDS_MAX 64u   /* of a built-in struct; the generator checks it */
-#define KUBE_WIRE_PATH_MAX 3u /* a field's protobuf number and those of two embedded structs */
+#define KUBE_FIELDS_MAX 64u /* the most fields of a built-in struct; the generator checks it */
+/* The most protobuf numbers that lead to a field: its own, and those of up to two embedded structs
+ * around it. */
+#define KUBE_WIRE_PATH_MAX 3u
 
 enum kube_shape {
     KUBE_STRING,
@@ -46,20 +48,24 @@ struct kube_field {
     const char *name;
     const struct kube_type *type;
     const char *default_json;       /* a default other than the zero value; else NULL */
-    const char *const *enum_values; /* of the field, or of its elements */
+    const char *const *enum_values; /* the allowed values of the field, or of its elements */
     const char *merge_key;          /* strategic merge: the key of the list's elements, or NULL */
     const char *description;        /* may be NULL */
-    const char *embedded_in;        /* "ProbeHandler.", as Go's messages name it; or NULL */
+    /* The embedded struct that the field comes from, as Go's error messages name it:
+     * "ProbeHandler.". It is NULL for other fields. */
+    const char *embedded_in;
     uint32_t name_len;
-    uint8_t wire[KUBE_WIRE_PATH_MAX]; /* protobuf numbers, outermost first, padded with 0 */
-    bool pointer;                     /* the zero value differs from an absent one */
-    bool always;                      /* printed when absent: as null or as the zero value */
-    bool keep_empty;                  /* an empty list is printed as [], not as null */
-    bool required;                    /* in OpenAPI; validation has its own rules */
-    bool gated;                       /* its feature gate is off: requests cannot set it */
-    bool patch_merge;                 /* strategic merge: merge this list, do not replace it */
-    bool patch_retain_keys;           /* strategic merge: clients send $retainKeys */
-    bool patch_replace;               /* strategic merge: replace this struct, do not merge it */
+    /* The protobuf field numbers that lead to this field through embedded structs, outermost first,
+     * and padded with 0. */
+    uint8_t wire[KUBE_WIRE_PATH_MAX];
+    bool pointer;           /* a pointer in Go, so its zero value differs from its absence */
+    bool always;            /* JSON prints it even when absent, as null or as the zero value */
+    bool keep_empty;        /* an empty list is printed as [], not as null */
+    bool required;          /* OpenAPI lists it as required; validation ignores this flag */
+    bool gated;             /* its feature gate is off: requests cannot set it */
+    bool patch_merge;       /* strategic merge: merge this list, do not replace it */
+    bool patch_retain_keys; /* strategic merge: clients send $retainKeys */
+    bool patch_replace;     /* strategic merge: replace this struct, do not merge it */
 };
 
 struct kube_type {
@@ -69,18 +75,19 @@ struct kube_type {
     const char *api_version; /* of a named built-in type; else NULL */
     const char *description; /* may be NULL */
 
-    /* STRUCT, UNION */
-    const struct kube_field *fields; /* in the order of JSON */
+    /* The following members describe a KUBE_STRUCT or KUBE_UNION. */
+    const struct kube_field *fields; /* in the order in which JSON prints them */
     uint32_t n_fields;
-    uint32_t slot_mask;        /* `slots` has this many elements and one more */
-    const uint32_t *slots;     /* hash table: 1 + the index of a field, or 0 */
+    uint32_t slot_mask;        /* the size of `slots`, minus one */
+    const uint32_t *slots;     /* a hash table by name: 1 + the index of a field, or 0 if empty */
     const uint8_t *wire_order; /* indexes of `fields`, sorted by `wire`; built-in types only */
-    uint64_t always_mask;      /* bit i: fields[i].always */
+    uint64_t always_mask;      /* bit i is set if fields[i].always is */
 
-    /* LIST, MAP. A STRUCT of a custom resource that keeps unknown fields has their type here. */
+    /* The type of the elements of a KUBE_LIST or KUBE_MAP. For a custom resource's struct that
+     * preserves unknown fields, it is the type of those fields. */
     const struct kube_type *element;
     enum kube_list_type list_type;
-    const char *const *list_keys; /* KUBE_LIST_MAP */
+    const char *const *list_keys; /* the fields that identify an element of a KUBE_LIST_MAP */
     bool wrapped;                 /* LIST: in protobuf it is field 1 of a message of its own */
     bool atomic;                  /* STRUCT, MAP, RAW: server-side apply replaces it as a whole */
 
@@ -99,16 +106,18 @@ const struct kube_type *kube_type_named(const char *name);
 /* The built-in type of ("apps/v1", "Deployment"). Kinds of meta/v1, such as Status and
  * DeleteOptions, are found under every version. NULL when there is none. */
 const struct kube_type *kube_type_of_kind(const char *api_version, const char *kind);
-/* "Pod" of "core.v1.Pod". */
+/* Returns the last part of the type's name, such as "Pod" for "core.v1.Pod". */
 const char *kube_type_short_name(const struct kube_type *type);
 
-/* In constant time. NULL when `type` is NULL, is no struct, or lacks the field. */
+/* Finds a struct's field by name, in constant time. Returns NULL when `type` is NULL, is no struct,
+ * or lacks the field. */
 const struct kube_field *kube_field_find(const struct kube_type *type, struct slice name);
 /* The type of a struct's field or of a map's value. NULL when it is unknown or `type` is NULL. */
 const struct kube_type *kube_member_type(const struct kube_type *type, struct slice name);
 
-/* For types made at run time: the number of slots that `n_fields` need, and filling that many
- * zeroed slots. The type borrows them. */
+/* These build the hash table of fields for a type that is made at run time. The first returns how
+ * many slots `n_fields` need. The second fills that many zeroed slots, which the type then
+ * borrows. */
 uint32_t kube_type_slot_count(uint32_t n_fields);
 void kube_type_index(struct kube_type *type, uint32_t *slots);
 

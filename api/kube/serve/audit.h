@@ -18,7 +18,7 @@ struct kube_audit_config {
     const char *log_path;         /* --audit-log-path; "-" is standard output; may be NULL */
     enum audit_mode log_mode;     /* --audit-log-mode */
     struct log_rotation rotation; /* with file_bytes_max 0 the file is never rotated */
-    struct logger *log;           /* is told of mistakes in the policy that do no harm */
+    struct logger *log;           /* is told of harmless mistakes in the policy */
     struct audit_webhook_config webhook;
 };
 
@@ -27,10 +27,10 @@ struct kube_audit; /* opaque */
 /* What the events of one request share. Zero-initialise. */
 struct audit_trail {
     const struct val *rule; /* NULL: the request is not logged */
-    struct kube_user user;  /* before a remote client's impersonation */
+    struct kube_user user;  /* the user before a remote client's impersonation */
     struct val *source_ips;
     int64_t received_us;
-    const struct kube_status *failure; /* the caller sets it */
+    const struct kube_status *failure; /* the request's failure, if any; the caller sets it */
     struct kube_held_reply reply;
 };
 
@@ -39,7 +39,8 @@ struct audit_trail {
 MUST_CHECK enum err kube_audit_open(struct kube_server *server, struct kube_audit *primary,
                                     const struct kube_audit_config *config, struct kube_audit **out,
                                     struct err_ctx *ec);
-/* When no task may start any more: further events go only to the log. Accepts NULL. */
+/* Stops sending events to the webhook, so that further ones go only to the log. Call it at
+ * shutdown, when no task may start any more. Accepts NULL. */
 void kube_audit_end_webhook(struct kube_audit *audit);
 void kube_audit_close(struct kube_audit **audit);
 
@@ -50,8 +51,9 @@ struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_reque
 /* Log the stage "ResponseStarted" or "ResponseComplete". */
 void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
                       const struct audit_trail *trail, const char *stage);
-/* When the handler has returned: if a reply was held, log the stage ResponseComplete, wait for the
- * file, and send the reply. No further stage is logged then. */
+/* Call it when the handler has returned. If the reply was held back in r->held_reply, this logs the
+ * stage ResponseComplete, waits until that is in the file, and sends the reply. No further stage is
+ * logged then. */
 void kube_audit_release_reply(struct kube_audit *audit, struct kube_request *r,
                               struct audit_trail *trail);
 

@@ -1,8 +1,9 @@
 /* fairness.h - overload protection by FlowSchema and PriorityLevelConfiguration objects.
  *
- * What        The first matching flow schema gives a request its priority level and its flow.
- *             The request then waits for a seat of that level (seats.h), or gets a 429.
- *             With its seat, it waits for a turn of the loop that has room (rate_limiter.h).
+ * What        The first matching flow schema gives a request its priority level and its flow. The
+ *             request then waits for a seat of that level (seats.h), or gets a 429. Once seated, it
+ *             waits for an iteration of the event loop that may still start a request
+ *             (rate_limiter.h).
  * Callers     chain.c, long_request.c, fairness_pages.c.
  * Thread      the server's loop. All loops share the primary's seats, under a lock.
  */
@@ -12,7 +13,8 @@
 #include "api/kube/request/request.h"
 #include "api/kube/serve/seats.h"
 
-/* Waiting requests of one level, whatever its object says; over: 429. */
+/* The most requests that wait in one priority level, whatever its PriorityLevelConfiguration says.
+ * Further ones get 429. */
 #define FAIRNESS_WAITING_MAX 1024u
 
 struct kube_fairness; /* opaque */
@@ -26,7 +28,7 @@ struct kube_seat {
 
     /* Private. */
     struct kube_request *request;
-    struct flow_account *account; /* held */
+    struct flow_account *account; /* the metrics that it counts in; it holds a reference */
     const char *flow, *user;
     struct kube_target target;
     int64_t arrival_us;
@@ -34,11 +36,12 @@ struct kube_seat {
     bool has_events, was_dispatched;
     /* Private, and under the lock. */
     struct seat_ticket ticket;
-    int64_t start_us; /* 0: it was seated on arrival */
+    int64_t start_us; /* when it got its seat; 0 if it got one on arrival */
     TAILQ_ENTRY(kube_seat) link;
 };
 
-/* The levels share `n_seats`. With 0 nothing is limited. `primary` is NULL on the first loop. */
+/* `n_seats` is the total that the priority levels divide, and with 0 nothing is limited. `primary`
+ * is the primary loop's component, or NULL on that loop. */
 struct kube_fairness *kube_fairness_create(struct kube_server *server,
                                            struct kube_fairness *primary, uint32_t n_seats);
 void kube_fairness_destroy(struct kube_fairness **fairness);
@@ -46,18 +49,21 @@ void kube_fairness_destroy(struct kube_fairness **fairness);
 /* Wait for a seat, for at most a quarter of the request's time. Fails with 429. */
 struct kube_status *kube_fairness_enter(struct kube_fairness *f, struct kube_request *r,
                                         struct kube_seat *seat);
-/* Pass the seat on while the request waits for a work slot. It counts as queued meanwhile. */
+/* Gives the request's seat to another one while it waits for a work slot (storage/slots.h). It
+ * counts as queued meanwhile. */
 void kube_fairness_stand_up(struct kube_fairness *f, struct kube_seat *seat);
-/* End that wait, and if the request is to go on, wait for a seat again. Fails with 429. */
+/* Ends the wait that kube_fairness_stand_up began. If `goes_on` is set, the request waits for a
+ * seat again, which can fail with 429. */
 struct kube_status *kube_fairness_sit_down(struct kube_fairness *f, struct kube_seat *seat,
                                            bool goes_on);
 /* Count a request that gets no work slot, and return its 429. */
 struct kube_status *kube_fairness_refuse_work(struct kube_fairness *f, struct kube_request *r,
                                               struct kube_seat *seat);
-/* Pass the seat on, if the request has one. */
+/* Releases the request's seat, if it has one, so that a waiting request can take it. */
 void kube_fairness_leave(struct kube_fairness *f, struct kube_seat *seat);
 
-/* What all loops have at one moment, copied into an arena. */
+/* A snapshot of the priority levels and requests of all loops, copied into an arena for the debug
+ * pages. */
 struct fairness_census {
     struct fairness_level {
         const char *name;

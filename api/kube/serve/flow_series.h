@@ -1,7 +1,10 @@
-/* flow_series.h - the metrics of flow control, which end with their objects.
+/* flow_series.h - the metrics of flow control, which are removed along with their flow schemas and
+ * priority levels.
  *
- * What        An account has the series of one flow schema at one priority level. Routes and
- *             requests hold it. After its last holder the series go, and so does a deleted level.
+ * What        An *account* has the metric series of one flow schema at one priority level, and is
+ *             reference-counted. The configured flow schemas and the requests hold it. When its
+ *             last holder releases it, the series are removed, and so is its level if that was
+ *             deleted.
  * Callers     fairness.c.
  * Thread      any, under the lock of the seats. A holder uses its account without the lock.
  */
@@ -17,11 +20,11 @@ struct flow_account {
     struct seat_level *level;
     struct counter *dispatched;
     struct gauge *waiting, *executing;
-    size_t n_holders; /* a holder may add another one */
+    size_t n_holders; /* the reference count; whoever holds a reference may add another */
     char labels[];
 };
 
-/* Set the first two, and zero the rest. */
+/* All accounts. Set `metrics` and `seats`, and zero the rest. */
 struct flow_series {
     struct metrics *metrics;
     struct seats *seats;
@@ -35,7 +38,8 @@ struct flow_account *flow_series_hold(struct flow_series *series, const char *sc
 void flow_series_release(struct flow_series *series, struct flow_account *account);
 void flow_series_count_refusal(const struct flow_series *series, const struct flow_account *account,
                                enum flow_refusal refusal);
-/* After a change of the levels: show their seats, and forget the deleted ones without an account. */
+/* Call it after the priority levels have changed. It updates the metrics of their seats, and frees
+ * the deleted levels that have no account left. */
 void flow_series_review_levels(struct flow_series *series);
 
 #endif

@@ -26,12 +26,18 @@ struct kube_serve {
     struct rechecks *rechecks;              /* owned */
     struct arena *cors_arena;               /* owned */
     const struct kube_regex **cors_origins; /* ends with NULL */
-    _Atomic size_t n_requests;              /* the primary's: in tasks of all loops */
-    _Atomic size_t body_bytes;              /* the primary's: of large bodies that are handled */
-    size_t body_bytes_max;                  /* further ones wait; SIZE_MAX without a memory limit */
+    /* The number of requests that run in tasks, on all loops. Only the primary loop's field is
+     * used. */
+    _Atomic size_t n_requests;
+    /* The total size of the large request bodies that all loops are handling. Only the primary
+     * loop's field is used. */
+    _Atomic size_t body_bytes;
+    /* Once `body_bytes` reaches this, further large requests wait. It is SIZE_MAX without a memory
+     * limit. */
+    size_t body_bytes_max;
     _Atomic bool loaded; /* the views that access control reads have loaded; it stays true */
-    /* Only the primary's count, and any loop reads them. */
-    _Atomic unsigned n_loaded; /* loops */
+    /* The next two are used only in the primary loop's struct, where any loop may read them. */
+    _Atomic unsigned n_loaded; /* the number of loops that have set `loaded` */
     _Atomic bool withdrawn;
 };
 

@@ -23,25 +23,27 @@
 
 #include "base/dict.h"
 
-#define RATE_LIMITER_STARTS_MAX 20u /* in one turn: about 5 ms of writes of pods */
+/* The most requests that start in one turn. So many writes of pods take about 5 ms. */
+#define RATE_LIMITER_STARTS_MAX 20u
 
-/* One request. Keep it in place until it has passed. */
+/* One request that wants to start. Do not move or free it until `passed` is set. */
 struct rate_limiter_waiter {
     void *owner;
-    int64_t precedence; /* lower is more urgent; a queue has that of its first waiter */
+    /* A lower number is more urgent. A queue is as urgent as its first waiter. */
+    int64_t precedence;
     bool is_heartbeat;
     bool passed;
     STAILQ_ENTRY(rate_limiter_waiter) link;
 };
 
 struct rate_limiter {
-    unsigned n_started; /* in this turn */
+    unsigned n_started; /* the requests that have started in this turn */
     struct dict queues; /* owned; by the name of the priority level */
     TAILQ_HEAD(, rate_limiter_queue) busy;
 };
 
 void rate_limiter_init(struct rate_limiter *limiter);
-/* Nobody may be waiting. */
+/* No request may be waiting when this is called. */
 void rate_limiter_deinit(struct rate_limiter *limiter);
 /* Lets the waiter pass, and sets waiter->passed, or adds it to the queue of the level `name`. */
 void rate_limiter_enter(struct rate_limiter *limiter, const char *name,

@@ -1,4 +1,4 @@
-/* recheck.h - long requests end with their right.
+/* recheck.h - ends watches and streams whose client has lost its permission.
  *
  * What        Once a second, each open watch or stream with a changed dependency (request/deps.h)
  *             is authenticated and authorized again.
@@ -14,8 +14,10 @@
 #include "api/kube/serve/serve.h"
 
 #define RECHECK_EVERY_MS 1000u
-#define RECHECKS_MAX 64u     /* at once, without webhooks; the others wait */
-#define RECHECK_ASKS_MAX 20u /* that may call a webhook, at once and each second; the others wait */
+/* The most checks without webhooks that run at once. The others wait. */
+#define RECHECKS_MAX 64u
+/* The most checks that may call a webhook, both at once and in each second. The others wait. */
+#define RECHECK_ASKS_MAX 20u
 
 struct rechecks; /* opaque */
 struct recheck;  /* opaque; in the arena of its request */
@@ -24,11 +26,14 @@ struct recheck;  /* opaque; in the arena of its request */
 struct rechecks *rechecks_create(struct kube_server *server, const struct kube_filters *filters);
 void rechecks_destroy(struct rechecks **rechecks);
 
-/* Before authentication. It sets r->deps. The checks begin once r->revoke is set. */
+/* Call it before the request is authenticated. It sets r->deps. The repeated checks begin once the
+ * handler has set r->revoke. */
 struct recheck *recheck_begin(struct rechecks *rechecks, struct kube_request *r);
-/* These three accept NULL. r->user has been authenticated, and not yet impersonated. */
+/* Records who the caller is. Call it when r->user is authenticated, before any impersonation. This
+ * function and the next two accept NULL. */
 void recheck_note_caller(struct recheck *recheck);
-/* The request has passed authorization. One that a filter answers is only authenticated again. */
+/* Records that the request has passed authorization. Without this call, as when a filter has
+ * answered the request, later checks repeat only the authentication. */
 void recheck_note_authorized(struct recheck *recheck);
 void recheck_end(struct recheck *recheck);
 

@@ -17,14 +17,14 @@
 #include "base/dict.h"
 
 struct seat_limits {
-    uint32_t seats;            /* UINT32_MAX: the level is exempt */
-    uint32_t lendable;         /* of `seats` */
-    uint32_t borrowable;       /* on top of `seats` */
-    uint32_t waiting_max;      /* in the whole level */
-    uint32_t flow_waiting_max; /* in one flow */
+    uint32_t seats;            /* the level's own seats; UINT32_MAX: it is exempt */
+    uint32_t lendable;         /* how many of `seats` other levels may borrow */
+    uint32_t borrowable;       /* how many seats it may borrow on top of `seats` */
+    uint32_t waiting_max;      /* the most waiting requests in the whole level */
+    uint32_t flow_waiting_max; /* the most waiting requests in one flow */
 };
 
-/* What has become of a level's requests. The caller counts. */
+/* Counts the outcomes of a level's requests. The caller updates it, and this module does not. */
 struct seat_tally {
     uint64_t n_dispatched, n_rejected, n_timed_out;
 };
@@ -33,11 +33,11 @@ struct seat_level {
     char *name; /* owned */
     struct seat_limits limits;
     struct seat_tally tally;
-    bool is_deleted;   /* the caller sets it */
-    size_t n_accounts; /* of flow_series.h */
+    bool is_deleted;   /* the caller sets it when the level's configuration is deleted */
+    size_t n_accounts; /* how many accounts of metrics (flow_series.h) refer to the level */
     uint32_t n_seated, n_waiting;
-    struct dict flows;                       /* those with waiting tickets, by name */
-    TAILQ_HEAD(seat_turns, seat_flow) turns; /* the same; the first one is next */
+    struct dict flows;                       /* the flows that have waiting tickets, by name */
+    TAILQ_HEAD(seat_turns, seat_flow) turns; /* the same flows, in the order of their turns */
 };
 
 /* One request. Zero-initialise, and keep it in place until seats_leave. */
@@ -45,7 +45,7 @@ struct seat_ticket {
     void *owner;
     bool seated;
     struct seat_level *level; /* NULL: neither seated nor waiting */
-    struct seat_flow *flow;   /* while it waits */
+    struct seat_flow *flow;   /* the flow in whose queue it waits, if it does */
     TAILQ_ENTRY(seat_ticket) link;
 };
 
@@ -54,7 +54,7 @@ struct seats {
     struct dict levels; /* owned, by name */
 };
 
-/* Every ticket must have left. */
+/* seats_leave must have been called for every ticket. */
 void seats_deinit(struct seats *seats);
 /* The level of this name. A new one has no seats until the caller sets its limits. */
 struct seat_level *seats_level(struct seats *seats, const char *name);

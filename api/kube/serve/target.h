@@ -13,9 +13,9 @@
 
 /* Set r->target, r->name, r->namespace and r->rest from r->method, r->path and r->query. */
 void kube_target_parse(struct kube_request *r);
-/* A watch, a log, a tunnel or a proxied request: it has no deadline. */
+/* Whether the request is a watch, a log, a tunnel or a proxied request. These have no deadline. */
 bool kube_target_is_long_running(const struct kube_target *target);
-/* The request is passed on to a kubelet, a pod or a service. */
+/* Whether the request is passed on to a kubelet, a pod or a service. */
 bool kube_target_is_connect(const struct kube_target *target);
 
 #endif

@@ -13,33 +13,39 @@
 #include "api/kube/storage/row.h"
 #include "api/kube/storage/storage.h"
 
-#define CATALOG_OBJECT_COST 256u /* reading an object costs its bytes, and so many more */
+/* The overhead of reading one object, in bytes. Estimates of cost add it to the object's size. */
+#define CATALOG_OBJECT_COST 256u
 
 struct catalog; /* opaque */
 
-/* The columns, as bits, that can answer the scan. 0: no catalog can shorten it. */
+/* Returns the columns that a catalog needs to answer the scan, as a set of bits. Returns 0 if no
+ * catalog would make the scan shorter. */
 unsigned catalog_columns(const struct storage_scan *scan);
 
-/* It is then given each object of `revision`, and afterwards each change in order. */
+/* Creates an empty catalog. The caller then passes catalog_put each object as of `revision`, and
+ * afterwards each change in order. */
 struct catalog *catalog_create(unsigned columns, int64_t revision);
 void catalog_destroy(struct catalog **catalog);
-/* A row without JSON deletes the key. Without `may_outline`, searches have the object read. */
+/* Records an object's new state, or its deletion if `object` has no JSON. With `may_outline`, the
+ * catalog may keep the object's outline (row.h). Otherwise a search makes its caller read the
+ * object. */
 void catalog_put(struct catalog *catalog, struct slice key, int64_t revision,
                  struct object_row *object, bool may_outline);
 size_t catalog_bytes(const struct catalog *catalog);
 
 struct catalog_search {
-    const struct storage_scan *scan; /* its selectors, revision and `outlines` */
-    struct slice start, end;         /* `end` is exclusive; empty: none */
-    /* The batch ends as soon as it has reached one of these. */
+    const struct storage_scan *scan; /* the search uses its selectors, revision and `outlines` */
+    struct slice start, end;         /* the range of keys; `end` is exclusive, or empty for none */
+    /* A search returns one batch, which ends as soon as it has reached one of these limits. */
     size_t matches_max, keys_max, bytes_max;
 };
 
-/* Adjacent keys that are cheaper to read together, or one outline. */
+/* A part of a search's result: a range of adjacent keys that is cheaper to read in one call, or one
+ * object's outline. */
 struct catalog_span {
     struct slice first, last;
     size_t n_keys;
-    struct stored outline; /* with JSON: there is nothing to read */
+    struct stored outline; /* if it has JSON, it stands for the object, which need not be read */
 };
 
 struct catalog_batch {
@@ -49,8 +55,9 @@ struct catalog_batch {
     size_t n_likely;   /* an estimate of the matches in the whole catalog */
 };
 
-/* The result is in `a`. False when the catalog no longer knows the scan's revision. The caller has
- * put every change up to it. */
+/* Finds the next batch of keys that may match, and allocates it in `a`. Returns false if the
+ * catalog no longer knows the scan's revision. The caller must have put every change up to that
+ * revision. */
 bool catalog_find(const struct catalog *catalog, const struct catalog_search *search,
                   struct arena *a, struct catalog_batch *out);
 

@@ -18,14 +18,16 @@ enum cipher_kind { CIPHER_AESCBC, CIPHER_AESGCM, CIPHER_SECRETBOX, CIPHER_SEEDED
 
 struct cipher; /* opaque */
 
-/* NULL when `secret` has a wrong length: 32 bytes, for AES also 16 or 24, for a seed also more. */
+/* Returns NULL when `secret` has a wrong length. Every kind takes 32 bytes. AES also takes 16 or
+ * 24, and a seed may be longer than 32. */
 struct cipher *cipher_create(enum cipher_kind kind, struct slice secret);
 void cipher_destroy(struct cipher **cipher);
 
-/* `out` has room for the text and CIPHER_OVERHEAD_BYTES_MAX. Returns the length. */
+/* Encrypts `text` into `out`, which needs room for the text plus CIPHER_OVERHEAD_BYTES_MAX. Returns
+ * the encrypted length. */
 size_t cipher_seal(struct cipher *cipher, struct slice store_key, struct slice text, uint8_t *out);
-/* `out` has room for `sealed`. False for another key or a damaged value; aescbc notices that only
- * by its padding. */
+/* Decrypts `sealed` into `out`, which needs as many bytes as `sealed` has. Returns false for a
+ * wrong key or a damaged value. aescbc can notice those only by invalid padding. */
 bool cipher_open(struct cipher *cipher, struct slice store_key, struct slice sealed, uint8_t *out,
                  size_t *len);
 

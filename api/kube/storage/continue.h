@@ -11,12 +11,12 @@
 #include "api/kube/object/status.h"
 
 struct continue_token {
-    int64_t revision;   /* negative: the current one; never 0 */
-    struct slice start; /* as storage_scan.start */
+    int64_t revision;   /* the revision to list at; negative: the current one; never 0 */
+    struct slice start; /* the first key of the next page, as in storage_scan.start */
 };
 
 const char *continue_encode(struct arena *a, const struct continue_token *token);
-/* Fails with 400. */
+/* Parses a client's continue token. Fails with 400 if it is malformed. */
 struct kube_status *continue_decode(struct arena *a, const char *text, struct continue_token *out);
 
 #endif

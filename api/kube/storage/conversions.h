@@ -1,4 +1,4 @@
-/* conversions.h - what became of the stored values that had to be decoded.
+/* conversions.h - a cache of the results of converting stored values when they are read.
  *
  * What        A value is decoded when it is protobuf, has another version, is older than its
  *             definition, or lacks a default. If that changed nothing, a fingerprint spares later
@@ -12,31 +12,38 @@
 
 #include "api/kube/storage/storage.h"
 
-#define CONVERSIONS_FINGERPRINTS (1u << 18)       /* of 8 bytes; a new one may displace another */
-#define CONVERSIONS_BYTES_MAX ((size_t)128 << 20) /* of results; further ones are not kept */
-#define CONVERSIONS_LIFE_MS 300000u               /* after the first result, all are freed */
+/* The size of the table that remembers which values a conversion left unchanged. A fingerprint has
+ * 8 bytes, and a new one may displace another. */
+#define CONVERSIONS_FINGERPRINTS (1u << 18)
+/* The most memory for converted values. Further ones are not cached. */
+#define CONVERSIONS_BYTES_MAX ((size_t)128 << 20)
+/* All converted values are freed together, this long after the first one was cached. */
+#define CONVERSIONS_LIFE_MS 300000u
 
 struct store_kv;
 
 struct conversion_key {
     int64_t revision;
-    uint64_t source, target; /* hashes */
+    /* Hashes of the stored value, and of its key and the version that it is converted to. */
+    uint64_t source, target;
 };
 
-/* The value of `kv` is plain text. */
+/* Returns the cache key for reading `kv` as `resource`. The value of `kv` must be decrypted
+ * already. */
 struct conversion_key conversion_key_of(const struct kube_resource *resource,
                                         const struct store_kv *kv);
 
-/* `primary` is the handle of the first loop, which is destroyed last. NULL: this is it. */
+/* Creates one loop's handle. `primary` is the first loop's handle, which must be destroyed last, or
+ * NULL on that loop. */
 struct conversions *conversions_create(struct loop *loop, const struct conversions *primary);
 void conversions_destroy(struct conversions **conversions);
 
-/* The rest accept NULL, which remembers nothing. */
+/* The following functions accept a NULL `conversions`, which caches nothing. */
 
 bool conversions_is_unchanged(const struct conversions *conversions,
                               const struct conversion_key *key);
 void conversions_note_unchanged(struct conversions *conversions, const struct conversion_key *key);
-/* Copies the result into `a`. False when it is unknown. */
+/* Copies the cached result for `key` into `a`. Returns false if there is none. */
 bool conversions_find(struct conversions *conversions, struct arena *a,
                       const struct conversion_key *key, struct stored *out);
 void conversions_offer(struct conversions *conversions, const struct conversion_key *key,

@@ -24,20 +24,25 @@ struct keyring;
 struct kube_resource;
 struct store_kv;
 
-/* Several EncryptionConfigurations, while servers go from one to another. */
+/* The texts of several EncryptionConfigurations, which are in use together while the servers go
+ * from one to another. */
 struct kube_encryption_texts {
     const char *writer;
-    const char *offered;       /* its keys only read; may be NULL */
-    const char *const *former; /* likewise */
+    /* The configuration that is to write next. Its keys only decrypt so far. It may be NULL. */
+    const char *offered;
+    /* Earlier configurations, whose keys only decrypt. The list may be NULL. */
+    const char *const *former;
 };
 
 struct kube_encryption_config {
-    const struct kube_encryption_texts *texts; /* in place of the rest; may be NULL */
-    const char *file;                          /* may be NULL; borrowed until close */
-    bool reloads;                              /* --encryption-provider-config-automatic-reload */
-    const char *older_file;                    /* its keys only read; may be NULL */
-    struct kube_encryption *primary;           /* that of the first loop; NULL: this is it */
-    unsigned n_loops;                          /* of the server; 0 stands for 1 */
+    /* If set, these configurations are used in place of `file`. */
+    const struct kube_encryption_texts *texts;
+    const char *file; /* may be NULL; borrowed until close */
+    bool reloads;     /* --encryption-provider-config-automatic-reload */
+    /* A further configuration file, whose keys only decrypt. It may be NULL. */
+    const char *older_file;
+    struct kube_encryption *primary; /* the first loop's; NULL if this is the first loop */
+    unsigned n_loops;                /* the number of the server's loops; 0 stands for 1 */
     /* May be NULL. Told of each text of `file` that takes effect, and of each that is refused. */
     void (*on_load)(void *arg, struct slice text, bool is_first, bool is_taken);
     void *on_load_arg;
@@ -48,7 +53,8 @@ MUST_CHECK enum err kube_encryption_open(const struct kube_encryption_config *co
                                          struct loop *loop, struct task_pool *tasks,
                                          struct logger *log, struct kube_encryption **out,
                                          struct err_ctx *ec);
-/* For a primary that was opened with `texts`. The keys change once their KMS plugins are healthy. */
+/* Replaces the configurations. Call it only on the primary loop, and only if that was opened with
+ * `texts`. The keys change once their KMS plugins are healthy. */
 MUST_CHECK enum err kube_encryption_replace(struct kube_encryption *encryption,
                                             const struct kube_encryption_texts *texts,
                                             struct err_ctx *ec);
@@ -57,20 +63,25 @@ bool kube_encryption_is_current(const struct kube_encryption *encryption);
 /* Returns NULL, or why `text` is not valid or one of its plugins does not work. It may suspend. */
 const char *kube_encryption_try(struct loop *loop, struct task_pool *tasks, struct task *task,
                                 struct arena *a, struct logger *log, const char *text);
-/* Start the task that it needs, which returns after task_pool_stop. Accepts NULL. */
+/* Starts the background task that looks after KMS plugins, if the configuration may have any. The
+ * task returns after task_pool_stop. Accepts NULL. */
 void kube_encryption_start(struct kube_encryption *encryption);
 void kube_encryption_close(struct kube_encryption **encryption);
-/* Not valid across a suspension. NULL for NULL. */
+/* Returns the present keys, which are valid only until the task suspends. Returns NULL if
+ * `encryption` is NULL. */
 const struct keyring *kube_encryption_keyring(struct kube_encryption *encryption);
-/* Lists reuse what recent ones have decrypted with the same keys. A hold keeps those texts in place.
- * There is none if `value`, the first of a page, is not encrypted. Accepts NULL. */
+/* Lists reuse the values that recent lists have decrypted with the same keys. This takes a hold on
+ * that cache, which keeps the values in memory until kube_encryption_release. It returns false,
+ * without a hold, if `value`, the first of a page, is not encrypted or the cache is unavailable.
+ * Accepts NULL. */
 bool kube_encryption_hold(struct kube_encryption *encryption, struct slice value);
 void kube_encryption_release(struct kube_encryption *encryption);
-/* keyring_open of kv->value, with a hold. The result is valid until the release. */
+/* Decrypts kv->value as keyring_open does, but through the cache. The caller must have a hold, and
+ * the result is valid until it releases that. */
 const char *kube_encryption_open_held(struct kube_encryption *encryption, struct task *task,
                                       struct arena *a, const struct kube_resource *resource,
                                       struct store_kv *kv, bool *stale);
-/* It rises with each change of the keys. Accepts NULL. */
+/* Returns a counter that rises with each change of the keys. Accepts NULL. */
 uint64_t kube_encryption_generation(struct kube_encryption *encryption);
 /* Whether the file names a KMS plugin, or may do so after a reload. Accepts NULL. */
 bool kube_encryption_may_use_kms(const struct kube_encryption *encryption);

@@ -12,25 +12,29 @@
 #include "api/kube/object/val.h"
 #include "api/kube/storage/cipher.h"
 
-/* Upstream's limits. Over them, a value is damaged and an answer of the plugin is refused. */
+/* Upstream's limits. A stored value that exceeds one counts as damaged, and such an answer of the
+ * plugin is refused. */
 #define ENVELOPE_KEY_ID_BYTES_MAX 1024u
 #define ENVELOPE_CIPHERTEXT_BYTES_MAX 1024u
-#define ENVELOPE_ANNOTATION_BYTES_MAX 32768u /* keys and values together */
+#define ENVELOPE_ANNOTATION_BYTES_MAX 32768u /* all annotations' keys and values together */
 
 struct envelope {
     struct slice data;
-    struct slice source; /* encoded in one order, so that equal sources have equal bytes */
+    /* Fields 2 to 5, always encoded in the same order, so that equal sources have equal bytes. */
+    struct slice source;
     struct slice key_id;
     enum cipher_kind kind; /* CIPHER_SEEDED or CIPHER_AESGCM */
 };
 
 /* *out points into `value` and the arena. Returns NULL, or the error. */
 const char *envelope_parse(struct arena *a, struct slice value, struct envelope *out);
-/* The same for the source of a new seed. `reply` is an EncryptResponse. out->data is empty. */
+/* As envelope_parse, but builds the source for a new seed from `reply`, the plugin's
+ * EncryptResponse. out->data is empty. */
 const char *envelope_of_reply(struct arena *a, const struct val *reply, struct envelope *out);
 /* The DecryptRequest for a source, without its uid. */
 struct val *envelope_request(struct arena *a, struct slice source);
-/* `prefix`, then the envelope of `text`. `cipher` is a CIPHER_SEEDED with the secret of `source`. */
+/* Encrypts `text`, and returns the value to store: `prefix` followed by the envelope. `cipher` is a
+ * CIPHER_SEEDED with the secret of `source`. */
 struct slice envelope_seal(struct arena *a, struct slice prefix, struct slice source,
                            struct cipher *cipher, struct slice store_key, struct slice text);
 

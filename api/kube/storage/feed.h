@@ -21,55 +21,64 @@ struct feed_reader; /* opaque */
 struct feed_event {
     struct slice key; /* "name" or "namespace/name" */
     struct slice namespace, name;
-    struct stored after; /* empty JSON: the object is deleted. The revision is always set */
+    /* The object after the change. For a deletion its JSON is empty, but its revision is always
+     * set. */
+    struct stored after;
     struct arena *scratch;
 };
 
-/* A bit of a form's id: the bytes are for one reader alone, and are neither shared nor kept. */
+/* If this bit is set in feed_form.id, the encoded bytes are for one reader alone, and are neither
+ * shared nor cached. */
 #define FEED_FORM_UNSHARED (UINT32_C(1) << 31)
 
-/* How a reader wants its changes encoded. It may alter `id` between two of them. */
+/* How a reader wants its changes encoded. The reader may alter `id` between two changes. */
 struct feed_form {
     uint32_t id; /* readers of a resource with the same id get the same bytes, on any loop */
-    bool ages;   /* the bytes depend on the time, so they are not kept */
+    bool ages;   /* the bytes depend on the present time, so they are not cached */
     /* `object` is the new state, or the old one for CHANGE_DELETES, with the revision of the
      * change. Returns NULL if it is damaged. */
     struct buf *(*encode)(void *arg, struct arena *scratch, enum change_verdict verdict,
                           const struct stored *object);
 };
 
-/* All pointers are borrowed until feed_close. */
+/* What a reader wants from the feed, and its callbacks. All pointers are borrowed until
+ * feed_close. */
 struct feed_spec {
     const struct kube_resource *resource;
-    int64_t revision; /* deliver the changes behind it */
+    int64_t revision; /* the reader gets the changes after this revision */
     /* Optional. The reader gets only the changes of objects that match before or after. */
     const char *namespace;
     const struct selector *labels, *fields;
-    /* Either `event`, or `form` and `frame`. They return false to get no further revision until
-     * feed_resume. `bytes` is borrowed. */
+    /* Set either `event`, to get objects, or `form` and `frame`, to get encoded bytes. If a
+     * callback returns false, it gets no later revision until feed_resume. `bytes` is borrowed. */
     bool (*event)(void *arg, struct feed_event *event);
     const struct feed_form *form;
     bool (*frame)(void *arg, struct buf *bytes);
     /* Optional, and only with `event`: answers feed_request_progress. */
     void (*progress)(void *arg);
-    /* Nothing more will come. 410 Expired: a change that the reader needs is lost to it.
-     * 429: the error may pass, and a new reader can go on behind the last change delivered. */
+    /* Called when the reader has failed, and will get nothing more. 410 Expired means that a change
+     * which it needs is no longer available. 429 means that the error may pass, and that a new
+     * reader can go on after the last change delivered. */
     void (*failed)(void *arg, const struct kube_status *failure);
     void *arg;
 };
 
-/* A reader may come soon, as after a list: keep the resource's journal for a minute. */
+/* Keeps the resource's recent changes in memory for a minute, because a watch is likely to start
+ * soon, as after a list. */
 void feed_expect(struct kube_storage *storage, const struct kube_resource *resource);
-/* 429 if a reader behind `revision` would meet an error that has just ended another; else NULL. */
+/* Returns a 429 if a reader that starts after `revision` would meet an error that has just ended
+ * another reader. Otherwise returns NULL. */
 struct kube_status *feed_refusal(struct kube_storage *storage, struct arena *a,
                                  const struct kube_resource *resource, int64_t revision);
 struct feed_reader *feed_open(struct kube_storage *storage, const struct feed_spec *spec);
 void feed_close(struct feed_reader **reader);
 void feed_resume(struct feed_reader *reader);
-/* Outside callbacks, every change up to this revision has been delivered. While the resource does
- * not change, it follows the store's revision with a delay of some seconds. */
+/* Returns the reader's position: outside callbacks, every change up to this revision has been
+ * delivered to it. While the resource does not change, the position follows the store's revision
+ * with a delay of some seconds. */
 int64_t feed_position(const struct feed_reader *reader);
-/* Bring the position to the newest revision that this server has seen. */
+/* Asks the feed to advance the reader's position to the newest revision that this server has
+ * seen. */
 void feed_request_progress(struct feed_reader *reader);
 
 #endif

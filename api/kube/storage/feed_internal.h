@@ -22,56 +22,79 @@
 
 #define CHANGES_REMEMBERED 128u
 
+/* A LIVE reader gets its changes from the feed's shared watch. One that starts before the feed's
+ * `floor` has to catch up first: from the journal (REPLAYING), on its own watch of the store's
+ * history (BEHIND), or on a convoy's watch (RIDING), for which it waits as QUEUED. A PARKED reader
+ * gets nothing for now. */
 enum reader_state { PARKED, REPLAYING, BEHIND, QUEUED, RIDING, LIVE, FAILED };
 
-/* The REPLAYING readers of one loop. A task serves them in turn. */
+/* The readers of one loop that are catching up from the journal. One task serves them in turn, and
+ * each takes a numbered ticket when it joins the line. */
 struct replay_line {
     TAILQ_HEAD(, feed_reader) readers;
     size_t n_readers;
     bool has_task;
     uint64_t n_tickets;
-    /* The store was asked after this ticket was drawn, and had the history from that revision. */
+    /* The last check for a compaction was made after the ticket `asked_ticket` was taken, and found
+     * that the store still had its history from the revision `intact_from` on. */
     uint64_t asked_ticket;
     int64_t intact_from;
-    int64_t lost; /* the history from this revision is compacted */
+    int64_t lost; /* the highest revision that the store has reported as compacted */
 };
 
-/* Those of one loop. */
+/* The feeds of one event loop, one for each resource that is watched. */
 struct feeds {
     LIST_HEAD(, feed) all;
-    struct journals *journals; /* owned by the primary */
+    struct journals *journals; /* owned by the primary loop's storage */
     struct replay_line line;
 };
 
+/* One watch of the store's history that many readers share to catch up together. */
 struct convoy {
-    struct feed_source *watch; /* owned; NULL: there is none, and no reader is QUEUED or RIDING */
-    int64_t floor, position;   /* as those of a feed */
+    /* The owned watch. If it is NULL, no convoy is running, and no reader is QUEUED or RIDING. */
+    struct feed_source *watch;
+    int64_t floor, position; /* as in struct feed, but for the convoy's watch */
     struct audience riders;
 };
 
 struct feed {
-    struct loop_timer tick; /* first, so that the timer leads to the feed */
+    /* This must be the first member, because the timer's callback casts it to the feed. */
+    struct loop_timer tick;
     LIST_ENTRY(feed) link;
     struct kube_storage *storage;
     const struct kube_resource *resource; /* ref */
     struct arena *arena;                  /* owned; holds the feed itself */
     struct slice prefix, end;
     struct journal *journal;
-    struct feed_source *watch;           /* owned; NULL after a failure, until a reader needs it */
-    int64_t floor;                       /* `watch` has delivered no event behind this revision */
+    /* The owned watch of the store that all LIVE readers share. After a failure it is NULL until a
+     * reader needs it. */
+    struct feed_source *watch;
+    /* `watch` has delivered no event after this revision, so a reader at or past it can become LIVE
+     * without missing one. */
+    int64_t floor;
     int64_t position;                    /* `watch` has delivered every event up to this revision */
-    int64_t changes[CHANGES_REMEMBERED]; /* a ring of revisions */
-    uint64_t n_changes;                  /* ever put into the ring */
-    int64_t known_since;                 /* the ring has every change behind this revision */
-    unsigned n_ticks, idle_ticks;        /* all, and those without a reader */
-    unsigned return_ticks;               /* left; until then it stays, however much changes */
-    uint64_t n_changes_when_read;        /* at the last tick with a reader */
-    uint32_t columns;                    /* of rows: what present and recent readers need */
-    uint32_t recent_columns;             /* what they have needed since the last review */
+    int64_t changes[CHANGES_REMEMBERED]; /* a ring buffer of the revisions of recent changes */
+    uint64_t n_changes;                  /* how many revisions were ever put into `changes` */
+    int64_t known_since;                 /* `changes` has every change after this revision */
+    /* How often the timer `tick` has fired in all, and how often since the feed last had a
+     * reader. */
+    unsigned n_ticks, idle_ticks;
+    /* For so many more ticks the feed stays open without a reader, however much the resource
+     * changes, because a reader may come back. */
+    unsigned return_ticks;
+    uint64_t n_changes_when_read; /* `n_changes` at the last tick at which the feed had a reader */
+    /* The columns (interest.h) that are extracted from each change: those that present and recent
+     * readers select by. */
+    uint32_t columns;
+    /* The columns that readers have needed lately. They replace `columns` from time to time, which
+     * drops the unused ones. */
+    uint32_t recent_columns;
     LIST_HEAD(, feed_reader) readers;
-    LIST_HEAD(, feed_reader) followers; /* those with a `progress` callback */
+    LIST_HEAD(, feed_reader) followers; /* the readers with a `progress` callback */
     struct audience live;
-    struct bytes chosen; /* owned; see feed_deliver.c */
+    /* An owned array that keeps the rows of the shared watch's events from feed_choose_previous
+     * until they are delivered. */
+    struct bytes chosen;
     struct convoy convoy;
     struct outage outage;
     size_t n_private_watches;
@@ -82,51 +105,59 @@ struct feed_reader {
     struct feed_spec spec;
     struct feed *feed;
     LIST_ENTRY(feed_reader) in_feed, in_followers;
-    struct audience_member member; /* LIVE, RIDING */
+    struct audience_member member; /* its place in an audience, while it is LIVE or RIDING */
     enum reader_state state;
-    int64_t position; /* LIVE, RIDING: as of joining; see feed_position */
+    /* The reader has every change up to this revision. While it is LIVE or RIDING, this field keeps
+     * its value from when it joined, and feed_position gives the present one. */
+    int64_t position;
     int64_t last_delivered;
     bool full;
-    /* REPLAYING */
+    /* The next two are used while the reader is REPLAYING. */
     TAILQ_ENTRY(feed_reader) in_line;
     uint64_t ticket;
-    /* BEHIND */
+    /* The next three are used while the reader is BEHIND, and has a watch of its own. */
     struct feed_source *watch; /* owned */
-    bool is_narrow;            /* `watch` shows only its namespace or name */
-    int64_t quiet_since;       /* `watch` has shown no change behind this revision */
+    bool is_narrow;            /* `watch` covers only the reader's namespace or object */
+    int64_t quiet_since;       /* `watch` has shown no change after this revision */
 };
 
 /* --- feed.c --- */
 
 void feed_attach(struct feed_reader *reader);
 void feed_park(struct feed_reader *reader);
-/* `revision` is that of the change which the reader cannot get, or OUTAGE_OF_STORE. */
+/* Ends the reader with `failure`. `revision` is that of the change which the reader cannot get, or
+ * OUTAGE_OF_STORE if the store itself fails. */
 void feed_fail(struct feed_reader *reader, const struct kube_status *failure, int64_t revision);
 void feed_fail_watch(struct feed_reader *reader, const struct source_failure *failure);
 struct kube_status *feed_expired(struct arena *a, const struct feed *feed, int64_t wanted,
                                  int64_t oldest);
-/* Without a key in `spec`, it shows the whole resource. */
+/* Opens a watch of the store for the changes after `revision`. If `spec` has no key, it covers the
+ * feed's whole resource. */
 struct feed_source *feed_watch_behind(const struct feed *feed, int64_t revision,
                                       struct store_watch_spec spec, source_failed_fn *failed);
 
 /* --- feed_deliver.c --- */
 
-/* Note in the journal that these are the resource's only changes behind `since`, up to the last. */
+/* Records in the journal that `events` are the resource's only changes after the revision `since`,
+ * up to the revision of the last event. */
 void feed_record(struct feed *feed, int64_t since, const struct store_event *events,
                  size_t n_events);
-/* The store_chooser of the shared watch. What it learns is kept until feed_forget_choice. */
+/* The store_chooser of the shared watch: it sets wanted[i] if a reader needs the previous value of
+ * events[i]. The rows that it finds on the way stay in feed->chosen until feed_forget_choice. */
 void feed_choose_previous(void *arg, const struct store_event *events, size_t n_events,
                           bool *wanted);
 void feed_forget_choice(struct feed *feed);
 void feed_deliver_to_all(struct feed *feed, struct audience *audience,
                          const struct store_event *events, size_t index);
 void feed_deliver_to_one(struct feed_reader *reader, const struct store_event *event);
-/* Deliver a piece of the journal. Returns false if the history has to help. */
+/* Delivers the reader's next few changes from the journal. Returns false if the journal lacks
+ * something, which must then be read from the store's history. */
 bool feed_replay(struct feed_reader *reader);
 
 /* --- feed_catch_up.c --- */
 
-/* For a PARKED reader behind the floor. */
+/* Starts to deliver the missed changes to a PARKED reader whose position is before the feed's
+ * `floor`. */
 void feed_catch_up(struct feed_reader *reader);
 
 #endif

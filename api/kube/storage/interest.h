@@ -1,7 +1,8 @@
 /* interest.h - what a change means to a reader with a namespace and selectors.
  *
- * What        A change is judged by its key, and by a packed row of each of its two states. A row
- *             holds some columns: the labels, and single selectable fields.
+ * What        Whether a change matches is decided from the object's key, and from two *rows*, for
+ *             the object before and after the change. A row is a compact copy of what selectors
+ *             test. Its *columns* are the labels, and single selectable fields.
  * Callers     the feed, its audiences and its journals.
  * Thread      any; rows are immutable.
  */
@@ -16,21 +17,22 @@ enum change_state { CHANGE_BEFORE, CHANGE_AFTER, CHANGE_STATES };
 struct change_summary {
     int64_t revision;
     struct slice key;                /* "name" or "namespace/name" */
-    uint32_t name_at;                /* in the key */
-    bool exists[CHANGE_STATES];      /* the object does */
-    struct buf *rows[CHANGE_STATES]; /* each may be NULL */
+    uint32_t name_at;                /* the offset in `key` at which the name begins */
+    bool exists[CHANGE_STATES];      /* whether the object exists before and after the change */
+    struct buf *rows[CHANGE_STATES]; /* its rows before and after; each may be NULL */
 };
 
-/* UNKNOWN: the verdict depends on a column that the rows lack. */
+/* How a change appears to one reader. CHANGE_NONE means that it does not concern the reader.
+ * CHANGE_UNKNOWN means that the answer depends on a column that the rows lack. */
 enum change_verdict { CHANGE_ADDS, CHANGE_MODIFIES, CHANGE_DELETES, CHANGE_NONE, CHANGE_UNKNOWN };
 
-/* All that it points to is borrowed. */
+/* The objects that a reader selects. All that this struct points to is borrowed. */
 struct interest {
     const struct kube_resource *resource;
     const char *namespace; /* "": all */
     const char *name;      /* NULL: all */
     struct selector labels, fields;
-    uint32_t columns; /* the set of those that the selectors need */
+    uint32_t columns; /* a bit for each column that the selectors test */
 };
 
 struct slice change_namespace(const struct change_summary *change);
@@ -47,20 +49,22 @@ enum change_verdict interest_judge(const struct interest *interest,
 /* One label or field of a row. Equal cells have equal bytes. */
 struct cell {
     struct slice bytes;
-    size_t head_len; /* so many of them are the same cell with an empty value */
+    size_t head_len; /* the length of the part of `bytes` before the value, which names the cell */
 };
 
 #define COLUMN_LABELS 0u
 
-/* The column of a field. COLUMN_LABELS stands for name and namespace, which are in the key. */
+/* Returns the column of the selectable field `label`. For the name and the namespace it returns
+ * COLUMN_LABELS, because they are in the key and need no column. */
 unsigned column_of_field(const struct kube_resource *resource, const char *label);
 /* Append a cell's bytes. `key` is that of a label, and empty for a field. */
 void cell_write(struct bytes *out, unsigned column, struct slice key, struct slice value);
 
 struct buf *packed_row_create(struct object_row *row, uint32_t columns);
-/* 0 for NULL. */
+/* Returns the columns that the row has, as a set of bits, or 0 if `row` is NULL. */
 uint32_t packed_row_columns(const struct buf *row);
-/* Start with *at at 0. Returns false behind the last cell, and for NULL. */
+/* Reads the row's next cell. Start with *at set to 0. Returns false after the last cell, and if
+ * `row` is NULL. */
 bool packed_row_next(const struct buf *row, size_t *at, struct cell *cell);
 
 #endif

@@ -13,7 +13,9 @@
 
 #include "api/kube/storage/interest.h"
 
-/* What has a limit of its own. Frames that a late reader asked for are likely to be wanted again. */
+/* The parts of the journals that each have their own limits. A frame is an encoded watch event.
+ * Frames that were made for a reader that is catching up are kept apart, because they are likely to
+ * be wanted again. */
 enum journal_part { JOURNAL_ENTRIES, JOURNAL_LIVE_FRAMES, JOURNAL_LATE_FRAMES, JOURNAL_PARTS };
 
 struct journal_limit {
@@ -21,7 +23,7 @@ struct journal_limit {
     uint64_t age_ms;
 };
 
-struct journals; /* opaque; all of one server */
+struct journals; /* opaque; all journals of one server */
 struct journal;  /* opaque */
 
 struct journals *journals_create(const struct journal_limit limits[JOURNAL_PARTS]);
@@ -35,18 +37,20 @@ size_t journals_bytes(struct journals *all, enum journal_part part);
 struct journal *journal_open(struct journals *all, const struct kube_resource *resource);
 void journal_close(struct journal **journal);
 
-/* These are all changes behind `since` and up to `until`, in order. Their rows are ignored. */
+/* Records that `changes` are all the resource's changes after the revision `since` and up to
+ * `until`, in order. Their rows are ignored. */
 void journal_record(struct journal *journal, int64_t since, int64_t until,
                     const struct change_summary *changes, size_t n_changes);
-/* Whether it knows what the revision behind `position` changed. */
+/* Whether the journal knows the changes of the revision that follows `position`. */
 bool journal_covers(struct journal *journal, int64_t position);
 
-/* Set the change's rows to new references, as far as they are known. Returns true if it has taken
- * the row before the change from the object's previous change. */
+/* Sets change->rows to new references, as far as the journal has them. Returns true if the row for
+ * the state before the change was taken from the object's previous change. */
 bool journal_find_rows(struct journal *journal, struct change_summary *change);
 void journal_keep_rows(struct journal *journal, const struct change_summary *change);
 
-/* Equal forms have equal frames. The result is a new reference, or NULL. */
+/* Returns a new reference to the change's cached watch event for this verdict and `form`, which is
+ * a feed_form.id. Returns NULL if none is cached. */
 struct buf *journal_find_frame(struct journal *journal, const struct change_summary *change,
                                uint32_t form, enum change_verdict verdict);
 void journal_keep_frame(struct journal *journal, const struct change_summary *change, uint32_t form,
@@ -57,9 +61,9 @@ struct journal_hit {
     struct buf *frame; /* ref */
 };
 
-/* Append a struct journal_hit for each change of interest in some whole revisions behind *position,
- * and move that on, to `until` at most. Returns false if it stopped at a revision, row or frame
- * that it lacks. One call does a bounded piece of work. */
+/* Appends a struct journal_hit to `hits` for each change that matches `interest`, in some whole
+ * revisions after *position. It advances *position, to `until` at most. Returns false if it stopped
+ * because the journal lacks a revision, row or frame. One call does a bounded amount of work. */
 bool journal_replay(struct journal *journal, const struct interest *interest, uint32_t form,
                     int64_t until, int64_t *position, struct bytes *hits);
 

@@ -13,27 +13,32 @@
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/kms.h"
 
-#define KEYRING_ROWS_MAX 4096u  /* names of resources times their keys; over: ERR_INVALID */
-#define KEYRING_PLUGINS_MAX 64u /* over: ERR_INVALID */
+/* The most pairs of a resource name and a key in one configuration. More give ERR_INVALID. */
+#define KEYRING_ROWS_MAX 4096u
+#define KEYRING_PLUGINS_MAX 64u /* more KMS plugins in one configuration give ERR_INVALID */
 
 struct keyring; /* opaque */
 
 /* `text` is the content of the file. Errors: ERR_INVALID. */
 MUST_CHECK enum err keyring_create(struct slice text, const struct kms_host *host,
                                    struct keyring **out, struct err_ctx *ec);
-/* NULL, or which name of the file no resource can have. The file works all the same, and leaves the
- * resource that was meant unencrypted. Other errors are left to keyring_create. */
+/* Returns NULL, or a text about a resource name in the configuration `text` that no resource can
+ * have. Such a file works all the same, but leaves the resource that was meant unencrypted. Other
+ * errors are left to keyring_create. */
 const char *keyring_unknown_name(struct arena *a, struct slice text);
 void keyring_destroy(struct keyring **keyring);
-/* Also read what `older` has encrypted. It is borrowed, and has no plugins. */
+/* Makes the keyring also decrypt what `older` has encrypted. `older` is borrowed, and must have no
+ * KMS plugins. */
 void keyring_fall_back(struct keyring *keyring, const struct keyring *older);
 
-/* Also read whatever *reader reads, plain text included. It takes *reader, behind earlier ones. */
+/* Makes the keyring also read whatever the keyring *reader reads, plain text included. It takes
+ * ownership of *reader, and tries it after the readers that were added earlier. */
 void keyring_add_reader(struct keyring *keyring, struct keyring **reader);
 
-/* For the rest, a NULL `keyring` encrypts nothing. */
+/* The following functions accept a NULL `keyring`, which encrypts nothing. */
 
-/* The KMS plugins of the file and of its readers. NULL behind the last one. */
+/* Returns the KMS plugin number `index` of the keyring and its added readers, or NULL past the last
+ * one. */
 struct kms *keyring_plugin(const struct keyring *keyring, size_t index);
 /* The plugin that keyring_open uses for `value`, or NULL. */
 struct kms *keyring_plugin_for(const struct keyring *keyring, const struct kube_resource *resource,

@@ -17,27 +17,28 @@
 #include "base/dict.h"
 #include "base/log.h"
 
-#define KMS_SEEDS_MAX 4096u    /* in the cache; over: the oldest is dropped */
-#define KMS_SEED_MS 86400000u  /* then the plugin has to decrypt a seed again */
-#define KMS_WRITES_MS 180000u  /* without a confirmation of the key ID; then writes fail */
-#define KMS_POLL_MS 60000u     /* between calls of Status in the background */
-#define KMS_POLL_BAD_MS 10000u /* the same after a failure */
+#define KMS_SEEDS_MAX 4096u   /* decrypted seeds in the cache; beyond that, the oldest is dropped */
+#define KMS_SEED_MS 86400000u /* a seed is cached so long; then the plugin must decrypt it again */
+/* Writes fail once the plugin has not confirmed its key ID for this long. */
+#define KMS_WRITES_MS 180000u
+#define KMS_POLL_MS 60000u     /* the time between background calls of the plugin's Status */
+#define KMS_POLL_BAD_MS 10000u /* the time until the next such call after a failed one */
 #define KMS_FRESH_MS 20000u    /* kms_check answers from the last Status for so long */
-#define KMS_FRESH_BAD_MS 1000u /* the same after a failure */
+#define KMS_FRESH_BAD_MS 1000u /* kms_check answers from a failed Status for so long */
 
 struct kms; /* opaque */
 
 /* What the loops of a server share. */
 struct kms_shared {
-    /* How often one of them has met another key ID. The others then ask for the status before they
-     * write again. */
+    /* Counts how often any loop has seen a plugin report a new key ID. When it rises, the other
+     * loops ask for the plugin's status before they write again. */
     _Atomic uint64_t n_key_changes;
-    _Atomic uint64_t newest_key; /* a hash of that plugin and key ID */
-    struct seed_board by_source; /* every seed that is known to be right */
+    _Atomic uint64_t newest_key; /* a hash of the plugin and key ID of the latest such change */
+    struct seed_board by_source; /* all seeds that are known to be right, by envelope source */
     struct seed_board by_key;    /* seeds for writing, by plugin and key ID */
 };
 
-/* Borrowed until the last kms_unref. */
+/* What a plugin's client needs from its server. It is borrowed until the last kms_unref. */
 struct kms_host {
     struct loop *loop;
     struct task_pool *tasks;
@@ -49,7 +50,7 @@ struct kms_host {
 const char *kms_create(const struct kms_host *host, struct arena *a, const struct val *config,
                        struct kms **out);
 void kms_unref(struct kms **kms);
-/* "k8s:enc:kms:v2:NAME:" */
+/* Returns the prefix of the stored values that this plugin protects: "k8s:enc:kms:v2:NAME:". */
 struct slice kms_prefix(const struct kms *kms);
 
 /* Call this often. It starts a task that asks for the status when that is due. */
@@ -67,8 +68,9 @@ const char *kms_check(struct kms *kms, struct task *task, struct arena *a);
 /* Replace *value by its stored form. */
 const char *kms_seal(struct kms *kms, struct task *task, struct arena *a, struct slice store_key,
                      struct slice *value);
-/* Get the key of a value with the prefix into the cache. `refused`, a table in the arena, keeps the
- * failures of a series of calls, so that the plugin costs one timeout for each key. */
+/* Has the plugin decrypt the seed of `value`, which starts with kms_prefix, and caches it.
+ * `refused`, a table in the arena, remembers failures over a series of calls, so that a plugin that
+ * is down costs only one timeout for each seed. */
 const char *kms_fetch_key(struct kms *kms, struct task *task, struct arena *a, struct slice value,
                           struct dict *refused);
 /* The reverse of kms_seal, for a value with the prefix. Sets *stale if another key ID would write

@@ -12,7 +12,8 @@
 
 typedef void old_conversion(struct arena *a, struct val *object);
 
-/* old_workload: the selector and the labels default to the template's labels. */
+/* In old_workload, the selector and the object's labels default to the labels of the pod
+ * template. */
 old_conversion old_workload, old_extensions_deployment, old_apps_deployment,
     old_extensions_daemon_set, old_stateful_set, old_budget;
 old_conversion old_ingress, old_endpoint_slice;

@@ -16,9 +16,10 @@
 struct old_version {
     const struct kube_resource *today; /* the served resource that the object is converted to */
     const char *const *api_versions;
-    const struct kube_type *layout; /* NULL: that of `today` */
-    /* Give an object this version's own defaults and today's fields, in place. Today's defaults
-     * follow. NULL: those are all that it needs. */
+    const struct kube_type *layout; /* the type that decodes this version; NULL: today->type */
+    /* Converts an object in place: it applies this version's own defaults, and moves fields to
+     * where they are today. The caller applies today's defaults afterwards. It is NULL if those are
+     * all that the object needs. */
     void (*upgrade)(struct arena *a, struct val *object);
 };
 

@@ -15,13 +15,17 @@
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
 
-#define STORAGE_OVERRIDES_MAX 8u /* further stores; over: refused */
+#define STORAGE_OVERRIDES_MAX 8u /* the most stores besides the main one; more are refused */
 
 struct storage_overrides {
     size_t n_stores;
     const char *const *endpoints[STORAGE_OVERRIDES_MAX];
-    uint8_t places[KUBE_RESOURCE_COUNT]; /* by id: 0 is the main store, 1 the first further one */
-    const char *const *without_effect; /* items that name no resource that can move; may be NULL */
+    /* The store of each resource, by the resource's id. 0 is the main store, and 1 is the first
+     * further one. */
+    uint8_t places[KUBE_RESOURCE_COUNT];
+    /* The flag's items that have no effect, because they name no resource that can live in another
+     * store. It may be NULL. */
+    const char *const *without_effect;
 };
 
 /* `items` are "GROUP/RESOURCE#URL;URL", where RESOURCE may be "*". Returns NULL or the error. */
@@ -35,7 +39,8 @@ void storage_add_stores(struct kube_storage *storage, const struct storage_overr
 /* The storage that holds `resource`. NULL stands for the keys that are no objects. */
 struct kube_storage *storage_of(const struct kube_storage *storage,
                                 const struct kube_resource *resource);
-/* 0 is the main one. NULL behind the last. */
+/* Returns the storage of the store number `index`, where 0 is the main one. Returns NULL past the
+ * last. */
 struct kube_storage *storage_at(const struct kube_storage *storage, size_t index);
 
 /* `call` for the storage that holds `resource`, valid until the end of the enclosing block. */

@@ -9,8 +9,8 @@
 
 #include "api/kube/storage/storage.h"
 
-/* The tree has the members at `paths`, and the name, namespace, uid and resourceVersion. With NULL
- * it has all but managedFields. Fails with 500 for damaged JSON. */
+/* Decodes only the members at `paths`, and the name, namespace, uid and resourceVersion. If `paths`
+ * is NULL, it decodes all but managedFields. Fails with 500 for damaged JSON. */
 struct kube_status *storage_decode_part(struct arena *a, const struct kube_resource *resource,
                                         const struct stored *object, const char *const *paths,
                                         struct val **out);

@@ -18,8 +18,8 @@ struct object_row {
     struct arena *scratch;
     struct slice json; /* empty: there is no object */
 
-    struct slice labels;  /* private; NULL until it is needed */
-    struct slice *fields; /* private; in the order of resource->field_selectors */
+    struct slice labels;  /* private; the JSON of the labels, unset until it is first needed */
+    struct slice *fields; /* private; cached values, in the order of resource->field_selectors */
 };
 
 /* The JSON of metadata.labels; "{}" when there are none. */
@@ -28,13 +28,14 @@ struct slice row_labels(struct object_row *row);
 bool row_label(struct object_row *row, const char *key, struct slice *value);
 /* `label` is one of the resource's field_selectors. An unset field has its zero value. */
 struct slice row_field(struct object_row *row, const char *label);
-/* A row without an object does not match. */
+/* Whether the object matches both selectors. A row with empty JSON never matches. */
 bool row_matches(struct object_row *row, const struct selector *labels,
                  const struct selector *fields);
 
-/* The outline of a large object is JSON with its kind, apiVersion and metadata, and with what the
- * columns read of a custom resource or of an outlined table (table/table.h). That of a Secret never
- * has the values of its data. Empty if it would not be much shorter. */
+/* Returns the object's *outline*: abridged JSON from which lists of metadata and Tables can be
+ * answered. It has the kind, apiVersion and metadata. For a custom resource or a kind with an
+ * outlined table (table/table.h), it also has what the columns read. A Secret's outline never has
+ * the values of its data. The result is empty if it would not be much shorter than the object. */
 struct slice row_outline(const struct object_row *row);
 /* Whether outlines have all that the columns of the resource's Table show. */
 bool row_outline_fills_table(const struct kube_resource *resource);

@@ -13,7 +13,8 @@
 #include "base/arena.h"
 #include "base/dict.h"
 
-/* It and what it points to must not change while it is on the board. */
+/* One decrypted seed that a loop offers to the others. Neither this struct nor what it points to
+ * may change while it is on the board. */
 struct seed_notice {
     const void *loop;
     uint64_t made_ms;
@@ -25,12 +26,14 @@ struct seed_board {
     struct dict notices;
 };
 
-/* Does nothing if the name is taken. `name` and `notice` are borrowed until they are withdrawn. */
+/* Posts `notice` under `name`, unless the name is taken. Both are borrowed until they are
+ * withdrawn. */
 void seed_board_post(struct seed_board *board, struct slice name, const struct seed_notice *notice);
-/* Does nothing unless this notice has the name. */
+/* Removes `notice` from the board. It does nothing if `name` has another notice, or none. */
 void seed_board_withdraw(struct seed_board *board, struct slice name,
                          const struct seed_notice *notice);
-/* False unless another loop has posted the name. The caller wipes the copy of the secret. */
+/* Copies the notice under `name` into `a`. Returns false unless a loop other than `loop` has posted
+ * one. The caller wipes the copy of the secret. */
 bool seed_board_copy(struct seed_board *board, struct arena *a, struct slice name, const void *loop,
                      struct seed_notice *out);
 

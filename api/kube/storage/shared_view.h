@@ -26,10 +26,12 @@ void shared_views_destroy(struct shared_views **views);
 /* Wait for the first load, and for the server's own writes. It suspends only when the views lag.
  * False when the store does not answer in time. */
 bool shared_views_await(struct shared_views *views, struct task *task);
-/* The same, and then wait for the writes of all servers so far, for as long as the store answers. */
+/* As shared_views_await, and then it also waits until the views show what any API server has
+ * written so far. It gives up if the store does not answer. */
 void shared_views_catch_up(struct shared_views *views, const struct storage_call *call);
 
-/* For reading; not recursive. The primary loop needs no lock. */
+/* These take and release the lock for reading, which is not recursive. The primary loop needs no
+ * lock, because only it changes the views. */
 void shared_views_lock(struct shared_views *views);
 void shared_views_unlock(struct shared_views *views);
 /* The view of configs[index], once it is open. Other loops may only look up and visit objects. */

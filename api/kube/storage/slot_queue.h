@@ -33,7 +33,8 @@
  * last one takes any. */
 #define SLOT_FIRST_LANE_BYTES ((uint64_t)256 << 10)
 #define SLOTS_PER_LANE 4u
-#define SLOT_FLOW_QUEUED_MAX 512u /* queued claims of one flow in a lane; over: refused */
+/* The most claims of one flow that are queued in a lane. Further ones are refused. */
+#define SLOT_FLOW_QUEUED_MAX 512u
 /* With this many claims queued in all, a flow that already has one queued in the lane is refused
  * another. */
 #define SLOT_QUEUED_MAX 1024u
@@ -52,14 +53,14 @@
 
 enum slot_state { SLOT_OUTSIDE, SLOT_QUEUED, SLOT_READY, SLOT_HOLDING, SLOT_AWAY };
 
-/* Who asks, and on which terms. */
+/* The priority level, flow and deadline of the request that makes a claim. */
 struct slot_terms {
-    const char *level;  /* borrowed for slot_queue_enter */
+    const char *level;  /* the priority level's name, needed only during slot_queue_enter */
     int64_t precedence; /* in each round, the level with the lowest goes first */
     uint64_t flow;
     uint64_t arrival_ms, deadline_ms;
     bool may_refuse;
-    bool deadline_is_stated; /* by the client; otherwise it may give up earlier */
+    bool deadline_is_stated; /* the client has sent its timeout; otherwise it may give up earlier */
     bool is_exempt;          /* SLOT_UNSTATED_MS does not apply */
 };
 
@@ -68,7 +69,7 @@ struct slot_terms {
 struct slot_claim {
     struct slot_terms terms;
     enum slot_state state;
-    unsigned retry_after_s; /* after a refusal */
+    unsigned retry_after_s; /* after a refusal, the value for the Retry-After header */
 
     /* Private. */
     struct slot_lane *lane;
@@ -102,7 +103,7 @@ struct slot_queue {
 enum slot_end { SLOT_FINISHED, SLOT_BROKEN_OFF, SLOT_CLIENT_LEFT };
 
 void slot_queue_init(struct slot_queue *q);
-/* Every claim must be outside. */
+/* Every claim must be in the state SLOT_OUTSIDE when this is called. */
 void slot_queue_deinit(struct slot_queue *q);
 
 /* Queue the claim for work of about `bytes`, or refuse it and return false. */

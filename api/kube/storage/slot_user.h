@@ -1,7 +1,7 @@
 /* slot_user.h - a request as the work slots see it.
  *
- * What        It ties the long work of a task (slots.h) to a flow, a deadline and a client.
- *             A task without one counts as the server's own, and is never refused.
+ * What        A struct slot_user ties the long work of a task (slots.h) to a flow, a deadline and a
+ *             client. A task without one counts as the server's own, and is never refused.
  * Callers     api/kube/serve. Defined in slots.c.
  * Thread      the task's loop.
  */
@@ -14,12 +14,13 @@
 
 struct slot_user;
 
-/* All are called in the user's task. */
+/* The callbacks through which the work slots ask about a request. All run in the request's task. */
 struct slot_user_calls {
     void (*describe)(struct slot_user *user, struct slot_terms *out);
-    bool (*has_left)(struct slot_user *user); /* its client */
+    bool (*has_left)(struct slot_user *user); /* whether the request's client has gone */
     struct kube_status *(*refuse)(struct slot_user *user);
-    /* Around a long wait for its first slot. The second may suspend, and may fail the work. */
+    /* These are called before and after a long wait for the request's first slot. The second may
+     * suspend, and may fail the work. */
     void (*begin_wait)(struct slot_user *user);
     struct kube_status *(*end_wait)(struct slot_user *user, bool has_slot);
 };
@@ -27,7 +28,7 @@ struct slot_user_calls {
 /* Zero-initialise, and set `calls`. */
 struct slot_user {
     const struct slot_user_calls *calls;
-    bool has_worked; /* output: slots_pace has let it go on */
+    bool has_worked; /* output: slots_pace has allowed the request to do some work */
 
     /* Private. */
     struct task_observer observer;
@@ -45,8 +46,9 @@ struct slot_user {
 /* From now until slot_user_end, the task works for `user`. */
 void slot_user_begin(struct slot_user *user, const struct storage_call *call);
 void slot_user_end(struct slot_user *user);
-/* Say that the request is about as much work as others of the same `kind`, which is not 0. If the
- * last of those needed a slot, get one now, before anything is read. Fails as slots_pace does. */
+/* Declares that the request is about as much work as others with the same `kind`, a nonzero ID of
+ * similar requests. If the last of those needed a slot, this one gets a slot now, before anything
+ * is read. Fails as slots_pace does. */
 struct kube_status *slot_user_announce(struct slot_user *user, const struct storage_call *call,
                                        uint64_t kind);
 

@@ -16,22 +16,24 @@
 
 #include "api/kube/storage/storage.h"
 
-#define SLOTS_FREE_BYTES ((size_t)64 << 10) /* so little work needs no slot */
+#define SLOTS_FREE_BYTES ((size_t)64 << 10) /* work of up to this size needs no slot */
 
 /* Call it before each piece of work, of about a millisecond at most. It is cheap, and may suspend.
  * `left_bytes` estimates what is still to be read, converted or compressed, with this piece.
  * Fails with 429 if the request cannot be served in time, and with 504 if its time is over or its
  * client has gone. In a task that serves no request it never fails. */
 struct kube_status *slots_pace(const struct storage_call *call, size_t left_bytes);
-/* The same, between pieces that an earlier estimate has covered. */
+/* As slots_pace, but without a new estimate, for pieces that an earlier `left_bytes` has
+ * included. */
 struct kube_status *slots_proceed(const struct storage_call *call);
 
 /* --- for the rest of api/kube/storage --- */
 
 struct slots *slots_create(struct loop *loop);
-/* After every task has returned. */
+/* Call it after every task has returned. */
 void slots_destroy(struct slots **slots);
-/* task_await that keeps the task's slot. */
+/* Waits for an answer of the store as task_await does, but the task keeps its work slot
+ * meanwhile. */
 void slots_await_store(struct task *task, const bool *done);
 /* Give the task's slot back, if it has one. The next slots_pace asks for it again. */
 void slots_step_aside(struct task *task);

@@ -17,8 +17,10 @@ struct feed_source; /* opaque */
 /* Why a source has ended. Valid during the callback. */
 struct source_failure {
     const struct kube_status *status; /* NULL: the history is compacted */
-    int64_t compact_revision;         /* only without a status */
-    int64_t revision; /* of the last change that could not be converted, or OUTAGE_OF_STORE */
+    int64_t compact_revision; /* where the store has compacted; set only if `status` is NULL */
+    /* The revision of the last change that could not be converted, or OUTAGE_OF_STORE if the store
+     * itself has failed. */
+    int64_t revision;
 };
 
 typedef void source_failed_fn(void *arg, const struct source_failure *failure);
@@ -29,7 +31,7 @@ struct feed_source *feed_source_open(struct kube_storage *storage,
                                      const struct store_watch_spec *spec, source_failed_fn *failed);
 /* As store_watch_choose_previous. Values that need a webhook or a plugin are not offered to it. */
 void feed_source_choose_previous(struct feed_source *source, store_chooser *choose);
-/* No callback runs afterwards. Accepts NULL. */
+/* Closes the watch. None of its callbacks runs afterwards. Accepts NULL. */
 void feed_source_close(struct feed_source **source);
 void feed_source_request_progress(struct feed_source *source, int64_t revision);
 

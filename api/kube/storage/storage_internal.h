@@ -13,9 +13,10 @@
 #include "api/kube/storage/overrides.h"
 #include "api/store/store.h"
 
-#define STORAGE_SCRATCH_BYTES ((size_t)32 << 10) /* holds the tree of a usual object */
+/* An arena of this size holds the tree of a typical object. */
+#define STORAGE_SCRATCH_BYTES ((size_t)32 << 10)
 
-/* The lease that new events share. */
+/* The store's lease that newly written Events share for their time to live. */
 struct event_lease {
     int64_t id; /* 0: none */
     uint64_t until_ms;
@@ -24,17 +25,24 @@ struct event_lease {
 
 struct kube_storage {
     struct storage_config config;
-    struct kube_storage *main; /* of this loop; mostly itself. It owns the slots and the texts */
-    const struct storage_overrides *overrides;               /* of the main one; may be NULL */
-    struct kube_storage *further[STORAGE_OVERRIDES_MAX + 1]; /* likewise; owned; ends with NULL */
-    char *prefix;                                            /* owned */
-    int64_t revision_seen;       /* the highest in any answer of the store */
-    struct written *written;     /* the primary owns it */
-    uint64_t n_decisive_applied; /* see written.c */
-    struct arena *scratch;       /* owned; for the event that a feed is delivering */
-    size_t n_scans;              /* that are running */
+    /* This loop's storage for the main store, which owns `slots` and `texts`. It is this struct
+     * itself, unless that is for a further store (overrides.h). */
+    struct kube_storage *main;
+    /* Which resources live in further stores. Only the main storage has this, and it may be
+     * NULL. */
+    const struct storage_overrides *overrides;
+    /* The owned storages of the further stores, ending with NULL. Only the main storage has any. */
+    struct kube_storage *further[STORAGE_OVERRIDES_MAX + 1];
+    char *prefix;            /* owned */
+    int64_t revision_seen;   /* the highest revision in any answer of the store */
+    struct written *written; /* shared by all loops, and owned by the primary loop */
+    /* How many changes of roles, flow schemas and the like this loop's views are known to have
+     * applied. It lets storage_await_written return at once if there are no new ones. */
+    uint64_t n_decisive_applied;
+    struct arena *scratch; /* owned; for the event that a feed is delivering */
+    size_t n_scans;        /* the number of scans that are running */
     struct event_lease lease;
-    struct catalogs *catalogs;  /* the primary owns them */
+    struct catalogs *catalogs;  /* shared by all loops, and owned by the primary loop */
     struct slots *slots;        /* owned */
     struct recent_texts *texts; /* owned */
     struct feeds *feeds;        /* owned */
@@ -48,7 +56,8 @@ struct storage_wait {
     bool done;
 };
 
-/* A storage like `main` for another store. `primary` is the first loop's for that store, or NULL. */
+/* Creates a storage for a further store, with the settings of `main`. `primary` is the first loop's
+ * storage for that store, or NULL on that loop. */
 struct kube_storage *storage_create_further(struct kube_storage *main, struct store *store,
                                             struct kube_storage *primary);
 
@@ -57,9 +66,9 @@ struct store_call *storage_wait_begin(const struct storage_call *call, struct st
 /* Suspend until the store has answered. The caller frees wait->result, also after a failure. */
 struct kube_status *storage_wait_end(struct storage_wait *wait);
 
-/* The first key behind all keys with `prefix`, which ends with a slash. */
+/* Returns the first key that sorts after all keys with `prefix`, which ends with a slash. */
 struct slice storage_prefix_end(struct arena *a, const char *prefix);
-/* Both texts, with a NUL behind them that does not count. */
+/* Concatenates two texts. A NUL follows the result, and its length does not count that. */
 struct slice storage_join(struct arena *a, struct slice head, struct slice tail);
 
 /* Wait until the views of the changed resource have reached `revision`. */

@@ -10,14 +10,16 @@
 
 #include "api/kube/storage/storage.h"
 
-#define SURVEY_FAULTS_MAX 20u /* further ones are only counted */
+/* Only so many unreadable objects are described. Further ones are just counted. */
+#define SURVEY_FAULTS_MAX 20u
 
 struct store_survey {
     size_t n_objects, n_unreadable;
     const char *faults[SURVEY_FAULTS_MAX + 1]; /* each names its key; ends with NULL */
 };
 
-/* Fails only if the store does. The texts are in the call's arena. */
+/* Tries to read every object. An unreadable one is reported in *out, with a text in the call's
+ * arena. The call fails only if the store does. */
 struct kube_status *storage_survey(const struct storage_call *call, struct store_survey *out);
 
 #endif

@@ -1,7 +1,7 @@
 /* unreadable.h - stored values that cannot be decrypted or decoded.
  *
- * What        Their failure for a get, and for a list, which names each such key so that an
- *             administrator can remove them (write/unsafe_delete.c).
+ * What        Builds the error for a get or a list that meets such values. That of a list names
+ *             each of their keys, so that an administrator can remove them (write/unsafe_delete.c).
  * Callers     value.c, pages.c, outage.c.
  * Thread      the arena's owner.
  * Messages    Clients look for "corrupt object", and `status` for "cannot read the value".
@@ -11,7 +11,8 @@
 
 #include "api/kube/object/status.h"
 
-#define UNREADABLE_KEYS_MAX 100u /* in the failure of one list; it ends there */
+/* A list stops when it has met so many unreadable keys, and names those in its error. */
+#define UNREADABLE_KEYS_MAX 100u
 /* The reason of a cause: the value's KMS plugin has not provided its key. */
 #define UNREADABLE_AWAITS_KEY "KeyUnavailable"
 
@@ -19,10 +20,12 @@ struct kube_resource;
 
 /* 500, with the failure KUBE_VALUE_UNREADABLE and one cause, whose field is the key. */
 struct kube_status *unreadable_value(struct arena *a, struct slice key, const char *why);
-/* Copy the cause of such a failure. Returns false once `found` is full. */
+/* Adds the cause of a failure from unreadable_value to `found`. Returns false once that has
+ * UNREADABLE_KEYS_MAX causes. */
 bool unreadable_collect(struct arena *a, struct kube_causes *found,
                         const struct kube_status *failure);
-/* 500 StorageReadError. `found` is not empty. */
+/* Returns a list's failure, 500 StorageReadError, with the causes in `found`, which must not be
+ * empty. */
 struct kube_status *unreadable_list(struct arena *a, const struct kube_resource *resource,
                                     struct kube_causes found);
 

@@ -11,8 +11,8 @@
 #include "api/kube/storage/storage.h"
 #include "api/store/store.h"
 
-/* Whether a conversion may call a webhook. Otherwise `task` may be NULL below, and then no KMS
- * plugin is asked for a key. */
+/* Whether converting the resource's objects may call a webhook, which needs a task to suspend. If
+ * not, the functions below accept a NULL `task`, and then ask no KMS plugin for a key. */
 bool stored_needs_task(const struct kube_resource *resource);
 /* The objects in `kvs`, in the version of `resource`. They point into `kvs` or into the arena.
  * A key with the mod_revision 0 is skipped. Fails with 500 for a value that is damaged or
@@ -21,13 +21,14 @@ struct kube_status *stored_from_values(const struct storage_config *config, stru
                                        struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs,
                                        struct stored *out);
-/* The same for a list, which may reuse what a webhook has converted earlier. `held`: the caller is
- * between kube_encryption_hold and its release. */
+/* As stored_from_values, for one page of a list, which may reuse what a webhook has converted
+ * earlier. Set `held` if the caller is between kube_encryption_hold and its release. */
 struct kube_status *stored_from_page(const struct storage_config *config, bool held,
                                      struct task *task, struct arena *a,
                                      const struct kube_resource *resource,
                                      const struct store_kv *kvs, size_t n_kvs, struct stored *out);
-/* Whether they have failed at a built-in object in a version that no table has. Accepts NULL. */
+/* Whether `failure`, from one of the two functions above, is about a built-in object that is stored
+ * in an unknown API version. Accepts NULL. */
 bool stored_has_unknown_version(const struct kube_status *failure);
 /* The value to store for JSON in the version of `resource`, before any encryption. */
 struct kube_status *stored_to_value(const struct storage_config *config, struct task *task,

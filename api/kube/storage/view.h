@@ -32,30 +32,34 @@ struct view_config {
     void (*changed)(void *arg, const struct val *before, const struct val *after);
     void *arg;
     pthread_rwlock_t *lock; /* optional: held for writing during each change; see shared_view.h */
-    /* The user keeps trees from view_get or view_next until `changed` is called. Without this, the
-     * strict build frees what a task got from them at the task's next suspension. */
+    /* Set this if the caller keeps trees from view_get or view_next until `changed` is called for
+     * them. Otherwise the strict build, which looks for stale pointers, frees such trees when the
+     * task next suspends. */
     bool keeps_trees;
 };
 
-/* The view loads in the background. metadata.managedFields is never kept. */
+/* Opens a view, which loads its objects in the background. metadata.managedFields is never kept. */
 struct kube_view *view_open(struct kube_storage *storage, const struct view_config *config);
-/* Does not call `changed`. No task may be in view_await. */
+/* Closes the view without calling `changed` for its objects. No task may be in view_await. */
 void view_close(struct kube_view **view);
 
 bool view_ready(const struct kube_view *view);
-/* Outside callbacks, it has every change up to this revision. 0 before the first load. */
+/* Returns the revision up to which the view has every change, when called outside its callbacks.
+ * Returns 0 before the first load. */
 int64_t view_position(const struct kube_view *view);
 /* Wait for the first load, and for the writes of the server's other loops (written.h). Call it before
  * each use that has to see those. False when the store does not answer in time. */
 bool view_await(struct kube_view *view, struct task *task);
-/* Wait for the view to reach `revision`. False if it does not, or was loaded behind it. */
+/* Waits for the view to reach `revision`. Returns false if it does not in time, or if it was loaded
+ * at a later revision, and so has not seen that change itself. */
 bool view_await_revision(struct kube_view *view, struct task *task, int64_t revision);
 /* Whether every open view has finished its first load. */
 bool view_all_ready(const struct kube_storage *storage);
 
-/* A view leaves out objects of an unknown version. If there are any, this names one in a 500. */
+/* A view leaves out objects that are stored in an unknown API version. If there are any, this
+ * returns a 500 that names one. Otherwise it returns NULL. */
 struct kube_status *view_require_all(const struct kube_view *view, struct arena *a);
-/* The same for one object of a cluster-wide resource. */
+/* As view_require_all, but only for the object `name` of a cluster-wide resource. */
 struct kube_status *view_require(const struct kube_view *view, struct arena *a, const char *name);
 
 /* NULL when absent. The namespace of a cluster-wide object is "". */

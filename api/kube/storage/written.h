@@ -1,4 +1,5 @@
-/* written.h - what one loop of an API server has told its clients holds on all loops.
+/* written.h - makes every event loop of an API server see the writes that any of its loops has
+ * answered.
  *
  * What        The loops share one revision for each resource. A write raises it before it is
  *             answered, and so does a view that applies a change. A loop uses a view only once that
@@ -13,12 +14,12 @@
 
 #include "api/kube/storage/storage.h"
 
-/* The revision that a copy of `resource` has to have reached. It is 0 in a server with one loop,
- * where a write waits for all views. */
+/* Returns the revision that an in-memory copy of `resource` must have reached before it is used. It
+ * is 0 in a server with one loop, where a write itself waits for all views. */
 int64_t storage_written(const struct kube_storage *storage, const struct kube_resource *resource);
-/* Before a request is authorized: wait for this loop's views of the resources that decide who may
- * call what, in which order, and which paths exist. False if one does not catch up in time.
- * Other views do so in view_await. */
+/* Call it before a request is authorized. It waits until this loop's views of roles, bindings, flow
+ * control, CRDs and APIServices show the writes of all loops. Returns false if one does not catch
+ * up in time. Other views catch up in view_await. */
 bool storage_await_written(struct kube_storage *storage, struct task *task);
 /* When this server last deleted a ServiceAccount or a Secret, by clock_real; 0: never. A token that
  * was checked no later has to be checked again. */
@@ -30,12 +31,12 @@ struct written; /* opaque; the primary's storage owns it */
 
 struct written *written_create(void);
 void written_destroy(struct written **written);
-/* A further loop has started. */
+/* Records that a second loop has started, so that revisions have to be shared from now on. */
 void written_share(struct written *written);
-/* `resource` has changed at `revision`. */
+/* Records that `resource` has changed at `revision`. */
 void written_note(struct written *written, const struct kube_resource *resource, int64_t revision);
 void written_note_deletion(struct written *written, const struct kube_resource *resource);
-/* The store has reported `revision`. */
+/* Records a revision that the store has reported. written_seen returns the highest one. */
 void written_note_seen(struct written *written, int64_t revision);
 int64_t written_seen(const struct written *written);
 

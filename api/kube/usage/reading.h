@@ -9,11 +9,11 @@
 
 #include "api/kube/object/val.h"
 
-#define READING_CONTAINERS_MAX 2048u /* of one node; further pods are left out */
-#define READING_NAME_BYTES 64u       /* a DNS label and its NUL */
+#define READING_CONTAINERS_MAX 2048u /* containers of one node; further pods are left out */
+#define READING_NAME_BYTES 64u       /* room for a container's name, a DNS label, and its NUL */
 
 struct usage_sample {
-    uint64_t pod; /* reading_pod_key; 0 for the node */
+    uint64_t pod; /* the pod's reading_pod_key; 0 in the sample of the node itself */
     char container[READING_NAME_BYTES];
     int64_t start_us, time_us, window_us;
     int64_t cpu_ns;
@@ -24,7 +24,8 @@ struct usage_reading {
     bool provisional; /* a second reading, soon after, would give better CPU rates */
     struct usage_sample node;
     size_t n_containers;
-    struct usage_sample containers[]; /* those of a pod are adjacent, and all or none are there */
+    /* The containers of a pod are adjacent, and either all or none of them are here. */
+    struct usage_sample containers[];
 };
 
 uint64_t reading_pod_key(struct slice uid);

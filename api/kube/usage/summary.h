@@ -10,8 +10,8 @@
 #include "api/kube/request/request.h"
 #include "api/kube/usage/reading.h"
 
-#define SUMMARY_CALL_MS 10000u              /* then the kubelet has failed */
-#define SUMMARY_BYTES_MAX ((size_t)4 << 20) /* over: likewise */
+#define SUMMARY_CALL_MS 10000u              /* a call that takes longer counts as failed */
+#define SUMMARY_BYTES_MAX ((size_t)4 << 20) /* a larger answer counts as a failed call */
 
 /* Sets *out, which the caller frees, and returns NULL; or returns the failure. `previous` may be
  * NULL. */

@@ -14,11 +14,11 @@ struct kube_usage; /* opaque */
 
 /* `primary` is the component of the primary loop, or NULL on that loop. */
 struct kube_usage *kube_usage_create(struct kube_server *server, const struct kube_usage *primary);
-/* After every task has returned. Accepts NULL. */
+/* Call it after every task has returned. Accepts NULL. */
 void kube_usage_destroy(struct kube_usage **usage);
 
 bool kube_usage_serves(const struct kube_resource *resource);
-/* The verbs get and list of such a resource. */
+/* Handles get and list for a resource for which kube_usage_serves is true. */
 struct kube_status *kube_usage_handle(struct kube_usage *usage, struct kube_request *r);
 
 #endif

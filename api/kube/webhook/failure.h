@@ -9,11 +9,12 @@
 
 #include "api/kube/object/status.h"
 
-#define KUBE_FAILURE_TEXT_BYTES 2048u /* of a quoted answer; the rest is cut */
+#define KUBE_FAILURE_TEXT_BYTES 2048u /* a message quotes at most so much of an answer's body */
 
 /* Whether upstream's clients take the status for success. */
 bool kube_answer_succeeded(int status);
-/* The failure for any other status, whose answer was `body`. */
+/* Returns the failure for an answer with `body` and an HTTP status that kube_answer_succeeded
+ * refuses. */
 struct kube_status *kube_answer_failure(struct arena *a, int status, struct slice body);
 
 #endif

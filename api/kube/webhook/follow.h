@@ -10,13 +10,14 @@
 
 #include "api/fetch/fetch.h"
 
-#define FOLLOW_RETRIES_MAX 10u /* over: the last answer counts */
+#define FOLLOW_RETRIES_MAX 10u /* after so many retries, the last answer is the result */
 
 /* Makes one request and suspends until its answer has come, as fetch_wait does. */
 typedef struct fetch_result (*follow_send)(void *arg, const struct fetch_request *request);
 
-/* The last answer. request->timeout_ms and body_bytes_max limit the whole, and must not be 0.
- * The header Authorization and the address are kept only for the first host and port. */
+/* Sends the request through `send`, with redirects and retries, and returns the last answer.
+ * request->timeout_ms and body_bytes_max limit all tries together, and must not be 0. A redirect to
+ * another host or port gets neither the Authorization header nor the request's fixed address. */
 struct fetch_result follow_call(struct task *task, struct arena *a,
                                 const struct fetch_request *request, follow_send send, void *arg);
 

@@ -17,26 +17,39 @@
 #define KUBE_HOOK_TRIES 5u
 #define KUBE_HOOK_TIMEOUT_MS 30000u
 #define KUBE_HOOK_BACKOFF_MS 500u
-#define KUBE_HOOK_CALLS_MAX 256u                  /* at once; others queue for up to a timeout */
-#define KUBE_HOOK_ANSWER_BYTES ((size_t)1 << 20)  /* beyond twice the request; over: a failure */
+/* The most calls to one webhook at once. Further ones wait, for at most the timeout of one try. */
+#define KUBE_HOOK_CALLS_MAX 256u
+/* An answer may have this size plus twice that of the request. A larger one makes the call fail. */
+#define KUBE_HOOK_ANSWER_BYTES ((size_t)1 << 20)
 #define KUBE_HOOK_CACHED_BYTES ((size_t)64 << 10) /* a longer answer is not cached */
-#define KUBE_HOOK_RELOAD_MS 60000u /* files that are unusable by then change nothing */
+/* The kubeconfig and its files are read again after this time. If they have become unusable, the
+ * old settings stay. */
+#define KUBE_HOOK_RELOAD_MS 60000u
 
 struct kube_hook;
 
-/* Copied. Only `kubeconfig` is required. */
+/* kube_hook_open copies this struct. Only `kubeconfig` is required. */
 struct kube_hook_config {
-    const char *kubeconfig; /* a path */
-    uint64_t timeout_ms;    /* of one try; 0: KUBE_HOOK_TIMEOUT_MS */
-    uint64_t backoff_ms; /* before the second try, then half as much more each time; 0: default */
-    bool retries_all;    /* otherwise only after a reset connection, 429, and 5xx but 503 */
+    const char *kubeconfig; /* the path of the kubeconfig file */
+    uint64_t timeout_ms;    /* the time limit of one try; 0: KUBE_HOOK_TIMEOUT_MS */
+    /* The pause before the second try. Each further pause is 1.5 times as long. 0 stands for
+     * KUBE_HOOK_BACKOFF_MS. */
+    uint64_t backoff_ms;
+    /* If set, every failure is retried. Otherwise only a reset connection, 429, and 5xx other than
+     * 503 are. */
+    bool retries_all;
 
-    /* For kube_hook_review. The pointers are constants. */
-    const struct kube_type *status_type; /* NULL: the status is not checked */
-    const char *verdict;                 /* the status' boolean that chooses a time below */
-    const char *trouble;                 /* a status with this field is not cached; may be NULL */
-    size_t askers_max;              /* requests that wait at once; over: a failure; 0: no limit */
-    uint64_t yes_ttl_ms, no_ttl_ms; /* in the cache; 0: not cached */
+    /* Only kube_hook_review uses the following fields. Their pointers are not copied, so they must
+     * point to constants. */
+    const struct kube_type *status_type; /* the type of the answer's status; NULL: not checked */
+    /* The name of the boolean in the answer's status, such as "allowed", that chooses between
+     * yes_ttl_ms and no_ttl_ms. */
+    const char *verdict;
+    /* If the answer's status has a field of this name, it is not cached. It may be NULL. */
+    const char *trouble;
+    /* The most requests that wait for this webhook at once. Further ones fail. 0 sets no limit. */
+    size_t askers_max;
+    uint64_t yes_ttl_ms, no_ttl_ms; /* how long a yes and a no are cached; 0: not at all */
 };
 
 /* Errors name the file. Close it only when no call is running. */
@@ -53,8 +66,9 @@ uint64_t kube_hook_ttl_ms(const struct kube_hook *hook);
 MUST_CHECK struct verdict kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
                                          struct slice body, uint64_t deadline_ms,
                                          struct slice *answer);
-/* Send an object with kind, apiVersion and spec. The status is the answer's, in the request's arena.
- * Equal reviews share one call, and then the cache. */
+/* Sends `review`, an object with kind, apiVersion and spec. The result has the answer's `status`,
+ * in the request's arena. Equal reviews share one call, and later ones are answered from the
+ * cache. */
 MUST_CHECK struct verdict kube_hook_review(struct kube_hook *hook, struct kube_request *r,
                                            const struct val *review);
 

@@ -2,8 +2,8 @@
  *
  * What        Resolves a ServiceReference (namespace, name, port) without DNS.
  * Callers     webhooks, api/kube/aggregate.
- * Thread      each loop has the struct; the views are the primary's. The two lookups suspend
- *             while their views load, at the first use.
+ * Thread      each loop has the struct; the views belong to the primary loop. The two lookups
+ *             suspend while their views load, at the first use.
  * Lifetime    `reference` must outlast a suspension. Results are in the arena.
  */
 #ifndef API_KUBE_WEBHOOK_SERVICE_H
@@ -16,7 +16,8 @@
 struct kube_services {
     struct kube_server *server;
     bool route_to_endpoints;
-    struct shared_views *services, *slices; /* owned by the primary loop's */
+    /* The views of Services and EndpointSlices. The primary loop's struct owns them. */
+    struct shared_views *services, *slices;
 };
 
 struct kube_service_state {
@@ -33,11 +34,13 @@ void kube_services_deinit(struct kube_services *services);
 MUST_CHECK const char *kube_service_resolve(struct kube_services *services, struct task *task,
                                             struct arena *a, const struct val *reference,
                                             const char **address);
-/* Returns false when the store does not answer. */
+/* Fills *out with the referenced Service, its port and its ready endpoints. Returns false when the
+ * store does not answer. */
 bool kube_service_inspect(struct kube_services *services, struct task *task, struct arena *a,
                           const struct val *reference, struct kube_service_state *out);
 
-/* "https://name.namespace.svc:port": its certificate has to be for that name. */
+/* Returns "https://name.namespace.svc:port" for the reference. The server's certificate has to be
+ * valid for that host name. */
 const char *kube_service_origin(struct arena *a, const struct val *reference);
 
 #endif

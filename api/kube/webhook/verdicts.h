@@ -16,7 +16,7 @@ struct verdict_table; /* opaque */
 struct verdicts;      /* opaque */
 
 struct verdict_table *verdict_table_create(void);
-/* After all its caches are closed. */
+/* Call it after all caches in the table have been closed. */
 void verdict_table_destroy(struct verdict_table **table);
 
 /* With a NULL `table` the cache is the caller's alone. `loop_index` is below 64. */
@@ -25,9 +25,10 @@ void verdicts_close(struct verdicts **verdicts);
 
 struct verdict {
     struct val *status;
-    const char *error; /* NULL: `status` holds */
-    /* The call never left the queue of a working webhook. Any client can cause that, so it must
-     * refuse the request also where failures are ignored. */
+    const char *error; /* why the call failed; NULL if `status` is valid */
+    /* Set if the call was never sent, because too many others were waiting for a webhook that
+     * works. Any client can cause that by flooding, so the request must be refused even where the
+     * webhook's failures are ignored. */
     bool is_crowded;
 };
 

@@ -10,7 +10,8 @@
 
 #include "api/kube/request/server.h"
 
-#define KUBE_WEBHOOK_ANSWER_BYTES ((size_t)8 << 20) /* beyond twice the request; over: a failure */
+/* An answer may have this size plus twice that of the request. A larger one makes the call fail. */
+#define KUBE_WEBHOOK_ANSWER_BYTES ((size_t)8 << 20)
 #define KUBE_WEBHOOK_LABELS_MAX 256u
 
 struct fetch_proxy;
@@ -18,9 +19,10 @@ struct kube_webhooks;
 
 enum kube_webhook_kind { KUBE_CONVERSION_WEBHOOK, KUBE_MUTATING_WEBHOOK, KUBE_VALIDATING_WEBHOOK };
 
-/* Borrowed until destroy. */
+/* What this struct points to is borrowed until kube_webhooks_destroy. */
 struct kube_webhooks_config {
-    bool route_to_endpoints; /* --enable-aggregator-routing; otherwise to the cluster IP */
+    /* --enable-aggregator-routing: calls go to a Service's endpoints, and not to its cluster IP. */
+    bool route_to_endpoints;
     const struct fetch_proxy *cluster_proxy; /* --egress-selector-config-file; may be NULL */
 };
 
@@ -39,7 +41,8 @@ const struct fetch_proxy *kube_webhooks_cluster_proxy(const struct kube_webhooks
 /* `name` for a label of metrics, or "other" once KUBE_WEBHOOK_LABELS_MAX names are in use. */
 const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name);
 
-/* A valid URL as client-go requests it: with a clean path, and the time limit for its query. */
+/* Returns the valid `url` as client-go would request it: with a cleaned path, and with the timeout
+ * as its query. */
 const char *kube_webhook_url(struct arena *a, const char *url, uint64_t timeout_ms);
 
 /* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read

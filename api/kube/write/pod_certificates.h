@@ -10,7 +10,8 @@
 
 #include "api/kube/write/write_internal.h"
 
-/* Fails with 422. */
+/* Fails with 422 if the write changes a PodCertificateRequest's status, and the user may not `sign`
+ * for its signer. Other writes pass. */
 struct kube_status *write_check_signer(struct write *w, struct kube_change *change);
 
 #endif

@@ -17,9 +17,11 @@
 
 /* --- service.c --- */
 
-/* Complete w->object, and plan its claims and the releases of w->old for the next commit. */
+/* Fills in the cluster IPs and node ports of the Service in w->object. It plans to claim them in
+ * the next commit, and to release those that only w->old has. */
 struct kube_status *service_allocate(struct write *w);
-/* Plan the release of all that w->old has, in the place of any earlier plan. */
+/* Plans to release all addresses and node ports of w->old in the next commit. This replaces any
+ * earlier plan. */
 struct kube_status *service_release(struct write *w);
 
 /* In the functions below, `spec` is a cursor at the spec of w->object. A mistake of the client
@@ -27,12 +29,14 @@ struct kube_status *service_release(struct write *w);
 
 /* --- service_addresses.c --- */
 
-/* On the primary loop, for all loops. */
+/* Creates the allocator of cluster IPs. Call it on the primary loop, and all loops share the
+ * result. */
 struct service_addresses *service_addresses_create(struct kube_server *server);
 void service_addresses_destroy(struct service_addresses **addresses);
 /* The configured range of "IPv4" or "IPv6"; NULL when there is none. */
 const char *service_range(const struct write *w, const char *family);
-/* Plan the IPAddress of `ip` for the Service that `w` names. */
+/* Adds the creation of the IPAddress object for `ip` to the next commit, for the Service that `w`
+ * writes. */
 struct kube_status *service_claim(struct write *w, const struct ip *ip);
 struct kube_status *service_claim_addresses(struct write *w, const struct check *spec);
 /* Release the addresses of w->old that are not in the list `kept`, which may be NULL. */
@@ -40,7 +44,8 @@ struct kube_status *service_release_addresses(struct write *w, const struct val 
 
 /* --- service_repair.c --- */
 
-/* Create the IPAddresses that the views lack. False: another pass is needed. On the primary loop. */
+/* Creates an IPAddress for each cluster IP in the view `services` that has none in the view
+ * `claims`. Returns false if another pass is needed. It runs on the primary loop. */
 bool service_repair_addresses(struct kube_server *server, struct task *task,
                               const struct kube_view *services, const struct kube_view *claims);
 
@@ -51,16 +56,18 @@ void service_release_ports(struct write *w);
 /* Commit w->changes together with w->ports. */
 struct kube_status *service_commit_with_ports(struct write *w, int64_t *revision);
 
-/* The order in which the places of a range are tried: first the upper part from a random place,
- * then the low part, which is kept for clients that ask for a fixed value. */
+/* The order in which the addresses or ports of a range are tried. The upper part comes first, from
+ * a random offset. The `n_low` lowest come last, so that they stay free for clients that ask for a
+ * fixed value. */
 struct service_search {
     uint64_t size, n_low, random;
 };
 
-/* The low part is one `share` of the range, within 16 and `low_max` places. */
+/* Prepares a search in a range of `size` values. Its low part has size / share of them, but at
+ * least 16 and at most `low_max`. */
 struct service_search service_search_of(struct write *w, uint64_t size, uint64_t share,
                                         uint64_t low_max);
-/* The place to try at a `turn` below search->size. */
+/* Returns the offset in the range to try at attempt number `turn`, which is below search->size. */
 uint64_t service_search_place(const struct service_search *search, uint64_t turn);
 
 #endif

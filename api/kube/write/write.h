@@ -10,7 +10,8 @@
 
 #include "api/kube/request/request.h"
 
-/* `key_file` is borrowed, and proves whole writes (whole.h). With NULL there are none. */
+/* `key_file` is borrowed. It holds the key with which `undelete` proves its right to restore
+ * objects as they were (whole.h). With NULL such writes are refused. */
 struct kube_write *kube_write_create(struct kube_server *server, const char *key_file);
 void kube_write_destroy(struct kube_write **write);
 

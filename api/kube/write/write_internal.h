@@ -20,7 +20,8 @@
 #include "api/kube/write/write.h"
 
 #define WRITE_SERVER_MANAGER "kube-apiserver"
-/* The object, two addresses claimed, two released, and the node ports. */
+/* The most keys that one write changes. A Service needs the most: the object, two claimed and two
+ * released IPAddresses, and the bitmap of node ports. */
 #define WRITE_CHANGES_MAX 6u
 
 struct kube_write {
@@ -31,11 +32,12 @@ struct kube_write {
 struct write_outcome {
     int code;
     struct stored object;
-    enum { ANSWER_OBJECT, ANSWER_DELETED, ANSWER_SUCCESS } answer; /* the last two: a Status */
+    /* What the client gets: the object, or for ANSWER_DELETED and ANSWER_SUCCESS a Status. */
+    enum { ANSWER_OBJECT, ANSWER_DELETED, ANSWER_SUCCESS } answer;
 };
 
 struct write {
-    /* What was asked for. */
+    /* The following fields describe the request, and are the same in each attempt. */
     struct kube_request *request;
     struct arena *arena;
     enum kube_write_verb verb;
@@ -43,24 +45,25 @@ struct write {
     const char *subresource; /* "" for the object itself */
     const char *name;
     const struct val *body;     /* the object or the patch */
-    const struct val *findings; /* repeated fields of a patch; may be NULL */
+    const struct val *findings; /* messages about repeated fields in a patch; may be NULL */
     const struct val *options;
     const char *manager;
     bool dry_run;
-    bool is_whole; /* see whole.h */
+    bool is_whole; /* `undelete` is restoring the object as it was; see whole.h */
     bool trusted;  /* a call inside the server, which needs no authorization */
-    bool admitted; /* a delete for an eviction, which has passed admission itself */
+    bool admitted; /* skip admission, because this delete is for an eviction that has passed it */
 
-    /* One attempt. */
+    /* The following fields are the state of one attempt. */
     unsigned n_earlier_attempts;
     struct stored current;
     const struct val *old; /* NULL when the object is absent */
     struct val *object;
-    /* The same two as the client and admission see them. They differ for a scale. */
+    /* `old` and `object` as the client and admission see them. For the scale subresource these are
+     * Scale objects, and otherwise they are the same. */
     const struct val *seen_old;
     struct val *seen;
     bool name_generated;
-    struct storage_change changes[WRITE_CHANGES_MAX]; /* of the next commit */
+    struct storage_change changes[WRITE_CHANGES_MAX]; /* the keys that the next commit changes */
     size_t n_changes;
     struct port_plan *ports; /* the node ports that the next commit claims and releases, or NULL */
     bool lost_race;          /* the attempt failed, and another one may succeed */
@@ -78,13 +81,15 @@ struct kube_status *write_retry(struct write *w, write_step *attempt);
 struct kube_status *write_in_scratch(struct write *w, write_step *step, bool keep_outcome);
 /* Wait a little after a lost race. Returns false when the request's time is up. */
 bool write_back_off(struct write *w, unsigned n_lost);
-/* Read `current` and `old`. */
+/* Reads the stored object into w->current, and decodes it into w->old. */
 struct kube_status *write_load(struct write *w);
-/* The 409 for a precondition that `old` fails. Either may be "". */
+/* Returns a 409 if w->old does not have this UID and resourceVersion, and otherwise NULL. An
+ * argument that is "" is not checked. */
 struct kube_status *write_require(struct write *w, const char *uid, const char *version);
 /* Make the next commit change a further key. */
 void write_also(struct write *w, struct storage_change change);
-/* Replace `current` by `object`, or remove it. Both set outcome.object. */
+/* The first commits w->object in place of w->current, and the second deletes w->current. Both set
+ * w->outcome.object. */
 struct kube_status *write_put(struct write *w);
 struct kube_status *write_remove(struct write *w);
 
@@ -99,32 +104,38 @@ struct kube_admission write_admission(struct write *w, enum admit_operation oper
 
 /* Set `is_whole` if the request proves its right to that, and refuse a wrong proof. */
 struct kube_status *whole_permit(struct write *w);
-/* In place of kube_prepare. It also chooses the rules of the validation. */
+/* Replaces kube_prepare in a write that restores an object as it was (whole.h). It also chooses the
+ * rules by which the object is validated. */
 void whole_prepare(struct write *w, struct kube_change *change);
-/* In a whole write, give `object` those of the fields that were sent. */
+/* If w->is_whole is set, copies the fields at `paths` from the request's body to w->object, as far
+ * as the body has them. */
 void whole_keep(struct write *w, const char *const *paths);
 
 /* --- versions.c --- */
 
 /* Another version of the same objects. NULL when it is unknown, or built in and not served. */
 const struct kube_resource *write_sibling(const struct write *w, const char *api_version);
-/* Whether `seen` comes from an apply that changed no field. It then gets no defaults, because those
- * that the stored version cannot hold would be a change at each repetition. */
+/* Whether w->seen comes from a server-side apply that changed no field. It then gets no defaults,
+ * because a default that the stored version cannot hold would make each repetition of the apply
+ * look like a change. */
 bool write_is_idle_apply(struct write *w);
 /* Whether a custom `object` differs from `old` only in what the stored version drops. */
 bool write_is_lost_in_storage(struct write *w);
-/* Add to a built-in `seen` what upstream's conversions add. The writer comes to own it. */
+/* Adds to a built-in w->seen the fields that upstream's conversion to the stored version and back
+ * would add. The writer becomes their field manager. */
 void write_add_implied_fields(struct write *w);
-/* Answer what a later read gives: a custom `object` after its way through the stored version. */
+/* For a custom resource, makes the reply what a later read would give: w->object after conversion
+ * to the stored version and back. */
 struct kube_status *write_answer_as_read(struct write *w);
 struct fields_writer write_client_as_owner(struct write *w);
-/* How the server records its own change of an object that it writes beside the requested one. */
+/* Returns the field manager under which the server changes another object than the requested one,
+ * as a side effect of the write. */
 struct fields_writer write_server_as_owner(struct write *w, const struct kube_resource *resource,
                                            const char *subresource);
 
 /* --- patching.c --- */
 
-/* Read the request's patch: `verb`, `options`, `body` and `findings`. */
+/* Parses a PATCH request, and sets `verb`, `options`, `body` and `findings` in `w`. */
 struct kube_status *write_read_patch(struct write *w);
 /* Make `seen` from `seen_old` and the patch. */
 struct kube_status *write_patch(struct write *w, const struct fields_writer *writer);
@@ -139,14 +150,16 @@ void write_check_device_claim(struct write *w, struct kube_change *change);
 /* The Scale of a stored object. */
 struct kube_status *scale_of_stored(struct kube_request *r, const struct stored *object,
                                     struct val **out);
-/* Make `seen_old` the Scale of `old`; make `object` from `old` and the Scale in `seen`. */
+/* The first sets w->seen_old to the Scale of w->old. The second makes w->object from w->old and the
+ * Scale in w->seen. */
 struct kube_status *scale_extract(struct write *w);
 struct kube_status *scale_fold(struct write *w);
 
 /* --- delete.c, unsafe_delete.c, binding.c, eviction.c --- */
 
 struct kube_status *write_delete(struct write *w);
-/* The whole of a delete with ignoreStoreReadErrorWithClusterBreakingPotential. */
+/* Carries out a delete with the option ignoreStoreReadErrorWithClusterBreakingPotential, which
+ * removes an unreadable object. */
 struct kube_status *write_delete_unsafely(struct write *w);
 /* The 409 for the preconditions of DeleteOptions that `old` fails. */
 struct kube_status *write_check_preconditions(struct write *w);
@@ -154,7 +167,7 @@ struct kube_status *write_check_preconditions(struct write *w);
 bool write_is_held(const struct write *w, const struct val *object);
 struct kube_status *write_bind(struct write *w);
 struct kube_status *write_evict(struct write *w);
-/* Mutating admission for the Binding or Eviction in `body`. Sets `seen` and `name`. */
+/* Runs mutating admission for the Binding or Eviction in w->body. Sets w->seen and w->name. */
 struct kube_status *write_admit_pod_action(struct write *w);
 /* Replace or add a condition in the status of `object`, and return it. Texts may be NULL. */
 struct val *write_set_condition(struct write *w, struct val *object, const char *type, bool holds,

@@ -23,7 +23,8 @@
 #define REQUIRED_TERMS "requiredDuringSchedulingIgnoredDuringExecution"
 #define PREFERRED_TERMS "preferredDuringSchedulingIgnoredDuringExecution"
 
-/* For rows of field tables. The bounds of INCLUSIVE are plain numbers, which its message quotes. */
+/* Shorthands for the rows of validation tables (field_rule.h). The bounds of INCLUSIVE must be
+ * literal numbers, because its message quotes their text. */
 #define FIELDS(...) ((const struct field_rule[]){__VA_ARGS__, {0}})
 #define INCLUSIVE(min, max) BETWEEN(min, max, "must be between " #min " and " #max ", inclusive")
 #define UNIX_ID INCLUSIVE(0, 2147483647)
@@ -40,7 +41,7 @@ struct pod_context {
     const struct val *pod; /* a Pod or a template */
     const struct val *spec;
     bool is_template;
-    struct dict volumes; /* the valid ones, by name */
+    struct dict volumes; /* the pod's volumes that passed validation, by name */
     struct dict claims;  /* spec.resourceClaims by name */
 };
 
@@ -51,8 +52,10 @@ static inline const struct pod_context *pod_context_of(const struct check *c)
 
 /* --- common.c --- */
 
-bool core_made_of(const char *text, const char *characters);  /* and not empty */
-bool core_is_padded(const struct check *c, const char *path); /* with white space */
+/* Whether `text` is not empty, and consists only of `characters`. */
+bool core_made_of(const char *text, const char *characters);
+/* Whether the string at `path` begins or ends with white space. */
+bool core_is_padded(const struct check *c, const char *path);
 bool core_has_backstep(const char *path);
 void core_check_no_backstep(const struct check *c);
 void core_check_relative_path(const struct check *c);
@@ -61,9 +64,11 @@ void core_check_label_value_once(const struct check *c, const char *path, struct
 void core_check_absent(const struct check *c, const char *const *paths, const char *detail);
 /* Exactly one of the table's fields is set. `what` names them in messages: "volume type". */
 void core_check_one_of(const struct check *c, const struct field_rule *rules, const char *what);
-/* At most one address or range of each family. `inner` is its path within an element. */
+/* Checks that the list at the cursor has at most one address of each IP family, or with `ranges`
+ * one CIDR. `inner` is the path of the address within an element. */
 void core_check_dual_stack(const struct check *c, const char *inner, bool ranges);
-/* An annotation that holds JSON of the given type. The cursor stands at all annotations. */
+/* Checks that the annotation `key` holds JSON of the given type, and runs `fn` on that. The cursor
+ * is at the map of all annotations. */
 void core_check_json_annotation(const struct check *c, const char *key,
                                 const struct kube_type *type, check_fn *fn);
 /* A dict key that is equal for two structs when these fields are. */
@@ -132,7 +137,8 @@ void core_check_ephemeral_update(const struct check *pod);
 void core_drop_init_annotations(struct arena *a, struct val *pod);
 /* Default spec.resources in a create or a resize, and keep it in an update that leaves it out. */
 void core_prepare_pod_level(struct kube_change *change);
-const char *core_qos_class(const struct kube_change *change); /* of the spec of its object */
+/* Returns the QoS class of the pod in change->object, computed from its spec. */
+const char *core_qos_class(const struct kube_change *change);
 void core_prepare_resize(struct kube_change *change);
 void core_check_resize(const struct check *pod);
 void core_prepare_pod_status(struct kube_change *change);

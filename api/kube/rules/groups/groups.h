@@ -25,11 +25,13 @@ const char *check_string(const struct check *c);
 bool str_consists_of(const char *s, const char *characters);
 /* Report all errors of `text` as one cause. */
 bool check_text_joined(const struct check *c, const char *text, enum name_format format);
-/* "example.com/some/path" */
+/* Checks that the string at the cursor is a path with a domain prefix, such as
+ * "example.com/some/path". */
 void check_domain_path(const struct check *c);
-/* "group/version" or "version". Returns false after a cause. */
+/* Splits the string at the cursor, which must be "group/version" or "version". Otherwise it reports
+ * an error and returns false. */
 bool check_group_version(const struct check *c, const char **group, const char **version);
-/* Validate the object in the version of another resource. */
+/* Converts the object to the API version of `resource`, and validates it there with `rules`. */
 void check_converted(const struct check *c, const struct kube_resource *resource,
                      const struct field_rule *rules);
 /* The strings at `paths` as one key for a dict. */
@@ -37,9 +39,11 @@ struct slice key_of_fields(struct arena *a, const struct val *v, const char *con
 
 /* --- workloads.c --- */
 
-/* At a spec: its selector, if valid, selects the labels of its template. */
+/* Checks that the selector of the workload spec at the cursor selects the labels of its pod
+ * template. An invalid selector is skipped. */
 void check_template_selected(const struct check *c);
-/* At the root: whether this write creates the object or raises its generation. */
+/* Whether this write creates the object or raises its generation. The cursor must be at the
+ * object's root. */
 bool is_new_generation(const struct check *c);
 void warn_pod_name_prefix(const struct check *c);
 extern const struct field_rule deployment_fields[], replica_set_fields[], daemon_set_fields[],
@@ -56,7 +60,8 @@ extern const struct field_rule deployment_status[], replica_set_status[], daemon
 /* --- job.c, job_status.c, cron_job.c --- */
 
 bool job_condition_holds(const struct val *status, const char *type);
-/* A list of indexes such as "1,3-5", each below `completions`. Returns their number. */
+/* Checks a Job's list of indexes, such as "1,3-5", each of which must be below `completions`.
+ * Returns their number. */
 int64_t check_job_indexes(const struct check *c, const char *path, int64_t completions);
 extern const struct field_rule job_fields[], job_template_spec[], job_status[], cron_job_fields[];
 void prepare_job(struct kube_change *change);
@@ -126,7 +131,8 @@ extern const struct field_rule admission_rule_fields[], match_conditions_fields[
 
 /* --- expression.c: the fields that hold CEL expressions --- */
 
-/* Check an object whose rules lead to the expressions of policies or webhooks. */
+/* Applies `rules` to an admission policy or webhook configuration. Use it in place of check_fields
+ * if the rules include the checks of CEL expressions below. */
 void check_with_expressions(const struct check *c, const struct field_rule *rules);
 check_fn check_match_expression, check_variable_expression, check_validation_expression,
     check_message_expression, check_audit_expression, check_mutation_expression,

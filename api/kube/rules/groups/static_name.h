@@ -11,7 +11,8 @@
 
 struct check;
 
-/* Refuse such a name for a user's new object. An object from before the rule gets a warning. */
+/* Refuses a user's new object whose name ends with STATIC_NAME_SUFFIX. An existing object with such
+ * a name only gets a warning. */
 void check_static_name(const struct check *c);
 
 #endif
