@@ -13,29 +13,36 @@
 #include "base/metrics.h"
 #include "controllers/client/servers.h"
 
-#define KUBE_CLIENT_TIMEOUT_MS 70000u /* of a call that sets none: beyond the server's own limit */
+/* The timeout of a call that sets none. It is longer than the API server's own limit. */
+#define KUBE_CLIENT_TIMEOUT_MS 70000u
 #define KUBE_CLIENT_CALL_MS 10000u
-#define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30) /* a page of the largest objects */
+/* The limit on one reply, which leaves room for a list page of the largest objects. */
+#define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30)
 
-/* With all three, a client reads its TLS files again within a second of a change. Running calls
- * end as they began. */
+/* If all three paths are set, a client reads its TLS files again within a second of a change. Calls
+ * that are running finish with the old credentials. */
 struct kube_client_files {
     const char *ca, *certificate, *key; /* borrowed paths */
     uint64_t read_at_ms;                /* private */
-    struct arena *contents;             /* private, owned: of config.tls after a change */
+    /* `contents` is private and owned. After a reload it holds the data that config.tls points
+     * to. */
+    struct arena *contents;
 };
 
 struct kube_client {
     struct loop *loop;
     struct logger *log;
-    struct metrics *metrics; /* optional: for rest_client_* */
-    const char *agent;       /* the server takes it for the field manager */
+    struct metrics *metrics; /* optional: receives the rest_client_* metrics */
+    const char *agent;       /* the User-Agent; the server uses it as the field manager */
     const char *headers;     /* optional, borrowed: "Name: value\r\n" lines for each call */
     struct kubeconfig config;
-    struct kube_servers *servers; /* optional, borrowed: in place of config.server */
-    struct fetch_client *own;     /* owned */
-    struct fetch_client *bare;    /* owned: without the client certificate; NULL in this process */
-    char *token;                  /* owned; may be NULL */
+    /* Optional and borrowed: a list of API servers, which is used in place of config.server. */
+    struct kube_servers *servers;
+    struct fetch_client *own; /* owned: the HTTP client with this client's credentials */
+    /* `bare` is an owned HTTP client that presents no client certificate. It is NULL if the API
+     * server runs in this process. */
+    struct fetch_client *bare;
+    char *token; /* owned; may be NULL */
     uint64_t token_read_at_ms;
     struct kube_client_files files; /* optional */
     struct dict series;             /* private: the metrics of each method and status */
@@ -48,14 +55,19 @@ struct kube_call {
     const char *accept, *content_type; /* JSON by default */
     struct slice body;
     const char *token; /* instead of the client's own credentials */
-    const char *user;  /* to impersonate */
+    const char *user;  /* the user to impersonate */
     const char *agent;
-    const char *server; /* instead of the client's; the call moves no client to another one */
+    /* A server to call instead of the client's current one. A failure of such a call does not make
+     * any client switch servers. */
+    const char *server;
     uint64_t timeout_ms, head_timeout_ms;
-    struct slice *answer_fields; /* kube_client_wait sets it; see api/http/fields.h */
+    /* If `answer_fields` is set, kube_client_wait stores the reply's HTTP header fields there. See
+     * api/http/fields.h. */
+    struct slice *answer_fields;
 };
 
-/* The reasons of calls that got no answer. Any other such call has none. */
+/* The values of api_reply.reason for calls that got no answer. A call that got none for another
+ * cause has no reason. */
 #define KUBE_REASON_REFUSED "ConnectionRefused"
 #define KUBE_REASON_UNRESOLVED "NoSuchHost"
 #define KUBE_REASON_TLS "TLSFailure"
@@ -64,13 +76,13 @@ struct api_reply {
     struct val *object; /* in the arena; NULL on failure */
     const char *error;  /* NULL on success: `configmap "x" not found` */
     int code;           /* 404: it does not exist; 0: no answer */
-    const char *reason; /* of the Status, or a KUBE_REASON; may be NULL */
+    const char *reason; /* the Status object's reason, or a KUBE_REASON_*; may be NULL */
 };
 
 /* The caller zeroes the client and sets `loop`, `log` and `agent` first. `config` is borrowed. */
 MUST_CHECK enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
                                         struct err_ctx *ec);
-/* Read `files` now. Unusable ones change nothing. */
+/* Read the client's TLS files again now. If they are unusable, the old credentials stay. */
 void kube_client_reload(struct kube_client *client);
 void kube_client_connect_local(struct kube_client *client, struct http_handler handler);
 /* `transport` is taken, and leads to a handler in this process. */
@@ -83,15 +95,17 @@ struct fetch_call *kube_client_start(struct kube_client *client, const struct ku
  * *reply is its JSON; a failure always has a "message" and a "reason", which may be "". */
 int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
                      struct arena *a, struct val **reply);
-/* The same for a small object. `body` may be NULL. A PATCH is a strategic merge. */
+/* Like kube_client_wait, for a request and a reply that are one small object. `body` may be NULL. A
+ * PATCH is a strategic merge. */
 struct api_reply kube_client_call(struct kube_client *client, struct task *task, struct arena *a,
                                   const char *method, const char *path, const struct val *body);
-/* For the metrics: count an ended call, or also its duration. A status of 0 is no answer.
- * The second also moves on from a server that fails. */
+/* Both count a finished call in the metrics, where a status of 0 means no answer.
+ * kube_client_measure also records its duration, and switches to the next server if this one has
+ * failed. */
 void kube_client_count(struct kube_client *client, const char *method, int status);
 void kube_client_measure(struct kube_client *client, const char *method,
                          const struct fetch_result *result, uint64_t started_ms);
-/* NULL for a success, else the reason. */
+/* Returns NULL if the call has succeeded, and otherwise the error message. */
 MUST_CHECK const char *kube_client_error(struct arena *a, const struct fetch_result *result);
 
 #endif

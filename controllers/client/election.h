@@ -21,8 +21,8 @@
 #define ELECTION_LEASES_MAX 2u
 #define ELECTION_SOLE_LEASE_MS 180000u
 #define ELECTION_SOLE_RENEW_MS 120000u
-#define ELECTION_PAUSE_MAX_MS                                                                      \
-    30000u /* then paused controllers are stopped, which frees their cache */
+/* Controllers that have been paused for this long are stopped, which frees their cache. */
+#define ELECTION_PAUSE_MAX_MS 30000u
 
 struct election_config {
     const char *namespace;
@@ -30,7 +30,9 @@ struct election_config {
     const char *identity;                    /* unique to this process */
     uint64_t lease_ms, renew_deadline_ms, retry_ms;
     bool (*leads_store)(void *arg); /* NULL unless a store member is in this process */
-    bool (*is_sole)(void *arg);     /* the store has no other member; NULL: never use long leases */
+    /* `is_sole` tells whether this process has the store's only member, and so may write long
+     * leases. If it is NULL, leases are never long. */
+    bool (*is_sole)(void *arg);
     void *arg;
 };
 
@@ -38,8 +40,9 @@ struct election_config {
  * Then a process without a store member releases the leases, and a sole member shortens them. */
 void election_run(struct task *task, const struct election_config *config,
                   const struct runner_config *work, const bool *stop);
-/* Cut long leases that a member has left behind to `lease_ms`, so that nobody waits minutes. For a
- * sole member that runs no controllers. */
+/* Shorten the long Leases that a store's only member has left behind to `lease_ms`, so that no
+ * other candidate waits minutes for them. Such a member calls it if it runs no controllers
+ * itself. */
 void election_shorten(struct task *task, const struct election_config *config,
                       struct kube_client *client);
 

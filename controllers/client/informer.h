@@ -11,8 +11,11 @@
 #include "controllers/client/client.h"
 #include "controllers/frame/cache_table.h"
 
-#define INFORMER_EVENT_BYTES_MAX ((size_t)32 << 20) /* of one event; over: list again */
-#define INFORMER_SILENCE_MS 43000u /* of a watch; less than a node's grace period */
+/* A watch event that is larger than this makes the informer list again. */
+#define INFORMER_EVENT_BYTES_MAX ((size_t)32 << 20)
+/* A watch that has been silent for this long is replaced, because its connection may be dead. The
+ * time is shorter than a node's grace period. */
+#define INFORMER_SILENCE_MS 43000u
 
 struct informer; /* opaque */
 

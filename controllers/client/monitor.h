@@ -16,7 +16,7 @@ struct monitor; /* opaque */
 struct monitor *monitor_create(struct manager *manager, const struct kube_client *client);
 /* Sets the gauges to 0, since a process that has lost the lead has no work. */
 void monitor_destroy(struct monitor **monitor);
-/* The manager has had a turn, so its figures are published soon. */
+/* Tell the monitor that the manager has just run, so that it updates the metrics soon. */
 void monitor_note_turn(struct monitor *monitor);
 
 #endif

@@ -10,7 +10,8 @@
 
 #include "controllers/client/client.h"
 
-/* The one field of the answer that comes back. The service proxy's health checks have it. */
+/* The only HTTP header field that is copied from the answer back to the caller. The service proxy
+ * sets it in its answers to health checks. */
 #define KUBE_RELAY_WEIGHT "X-Load-Balancing-Endpoint-Weight"
 
 /* Without an answer the status is 503. `client` has to outlive the request's connection. */

@@ -19,13 +19,16 @@ struct runner_config {
     const struct controller *const *controllers; /* ends with NULL */
     const struct controller_settings *settings;
     bool use_accounts; /* --use-service-account-credentials */
-    char *work; /* optional: that of a base/pulse_page.h, for the controller and object at work */
+    /* Optional: the `work` buffer of a base/pulse_page.h. The runner writes there which controller
+     * and object it is working on, so that a hang or a crash can be blamed on them. */
+    char *work;
 };
 
 struct runner; /* opaque */
 
 struct runner *runner_start(const struct runner_config *config);
-/* Nothing is synced or sent from this time on the loop's clock. At first there is no limit. */
+/* Let the runner sync and send only until `until_ms` on the loop's clock. Before the first call
+ * there is no limit. */
 void runner_limit(struct runner *runner, uint64_t until_ms);
 /* Cancel the requests under way, and only follow the cache until the next runner_limit. */
 void runner_pause(struct runner *runner);

@@ -12,7 +12,7 @@
 
 #define SERVED_ACCEPT "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
-/* The arguments of manager_discover. */
+/* The result of discovery, in the form that manager_discover takes. */
 struct served {
     struct kube_resource *resources;
     size_t n;

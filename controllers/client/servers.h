@@ -13,10 +13,12 @@
 #include "base/log.h"
 #include "base/text.h"
 
-/* So long after a move, a 5xx causes no other. Its cause may be common to all servers. */
+/* For this long after a switch of servers, a 5xx answer causes no further switch, because its cause
+ * may be common to all servers. */
 #define KUBE_SERVERS_STAY_MS 15000u
 
-/* Something with a long call, which has to give it up when the clients move on. */
+/* The owner of a long call, such as a watch. `leave` tells it to give that call up when the clients
+ * switch to another server. */
 struct server_user {
     LIST_ENTRY(server_user) in_list;
     void (*leave)(struct server_user *user);
@@ -25,23 +27,26 @@ struct server_user {
 /* Zero it, set `log`, and call kube_servers_set. */
 struct kube_servers {
     struct logger *log;
-    /* Optional: a call got no answer, or one that refuses this client as such. */
+    /* Optional: `troubled` is called when a call got no answer, or the status 401 or 421. */
     void (*troubled)(struct kube_servers *servers);
-    struct arena *arena; /* of `urls` */
+    struct arena *arena; /* holds the memory of `urls` */
     const char **urls;
     size_t n, current;
-    uint64_t moved_ms; /* a call from before says nothing about the current server */
+    /* The time of the last switch. The result of a call that began earlier is ignored, because it
+     * says nothing about the current server. */
+    uint64_t moved_ms;
     LIST_HEAD(, server_user) users;
 };
 
-/* `urls` is copied, and is not empty. The current server stays if it is among them; else `pick`,
- * any number, chooses. */
+/* Replace the list of servers by a copy of `urls`, which must not be empty. The current server
+ * stays if it is listed. Otherwise `pick`, which may be any number, selects the new one. */
 void kube_servers_set(struct kube_servers *servers, const char *const *urls, uint64_t pick,
                       uint64_t now_ms);
 /* A `url` that is NULL or not listed changes nothing. */
 void kube_servers_move_to(struct kube_servers *servers, const char *url, uint64_t now_ms);
 void kube_servers_deinit(struct kube_servers *servers);
-/* A call has ended with this status, or with 0 for no answer. */
+/* Report the HTTP status of a finished call, or 0 for no answer. After a failure the clients may
+ * switch to the next server. */
 void kube_servers_judge(struct kube_servers *servers, int status, uint64_t started_ms,
                         uint64_t now_ms);
 

@@ -16,8 +16,9 @@
 
 #define ACTION_MERGE_PATCH "application/merge-patch+json"
 #define ACTION_STRATEGIC_PATCH "application/strategic-merge-patch+json"
-#define ACTION_SKIPPED 0      /* a code: the action was not sent */
-#define ACTION_UNANSWERED 599 /* a code: it may or may not have taken effect */
+#define ACTION_SKIPPED 0 /* action.code when the action was not sent */
+/* action.code when no answer came, so the action may or may not have taken effect. */
+#define ACTION_UNANSWERED 599
 
 struct sync;
 
@@ -27,11 +28,15 @@ struct event_note {
     const char *type;        /* "Normal" or "Warning" */
     const char *reason;
     const char *message;
-    bool append_name;      /* of the object that the action returned, to the message */
-    const char *component; /* NULL: the controller's */
+    /* If `append_name` is set, the name of the object that the action returned is appended to the
+     * message. */
+    bool append_name;
+    const char *component; /* the event's source; NULL: that of the controller */
     const char *host;      /* optional: the node that reports it */
-    const char *action;    /* set: an event in the style of events.k8s.io, as the scheduler's */
-    struct val *related;   /* optional: an ObjectReference */
+    /* If `action` is set, the event is written in the style of events.k8s.io, as the scheduler's
+     * are. */
+    const char *action;
+    struct val *related; /* optional: an ObjectReference */
 };
 
 struct action {
@@ -47,27 +52,44 @@ struct action {
     /* Options for the controller to set. */
     bool with_previous;   /* send it together with the action before it */
     bool despite_failure; /* send it even if an earlier action failed */
-    bool blocks_nothing;  /* later ones go on if it is refused, but not if the cache was stale */
-    const struct action *needs; /* an earlier one that has to succeed in any case; may be NULL */
-    bool as_watcher;    /* a list with the rights of the program's watches, not the controller's */
-    const char *news;   /* logged by default when it succeeds; deletions have one. NULL: routine */
-    const char *detail; /* optional, for the log; like `memo` */
-    int harmless_code;  /* no failure; 404 for changes and reads of a named object */
-    bool wants_result;  /* sync the key again at once, with sync.previous */
-    const void *memo;   /* for that sync; in this sync's arena, and not pointing into the cache */
+    /* With `blocks_nothing`, later actions are sent even if the server refuses this one. A Conflict
+     * still stops them, because it shows that the cache was stale. */
+    bool blocks_nothing;
+    /* `needs` is an earlier action, or NULL. If it fails, this one is not sent, even with
+     * `despite_failure`. */
+    const struct action *needs;
+    /* With `as_watcher`, the request is sent with the program's own credentials, as its watches
+     * are, and not as the controller's service account. */
+    bool as_watcher;
+    /* `news` is the message that is logged at the level info if the action succeeds. Deletions have
+     * one by default. With NULL, the action is logged only at the level debug. */
+    const char *news;
+    /* `detail` is an optional text for that log line. It has to live as long as `memo`. */
+    const char *detail;
+    /* An HTTP status that does not count as a failure. It is preset to 404 for changes and reads of
+     * a named object. */
+    int harmless_code;
+    /* With `wants_result`, the key is synced again at once and finds the result in
+     * sync.previous. */
+    bool wants_result;
+    /* `memo` is the controller's own data for that next sync. It has to be in this sync's arena,
+     * and must not point into the cache. */
+    const void *memo;
 
     /* The result. */
     int code;
-    const char *error;       /* the server's message, when the code is no success */
-    const struct val *reply; /* with wants_result, or of an error; not normalized; may be NULL */
+    const char *error; /* the server's message, when the code is no success */
+    /* The decoded answer, which is kept only with `wants_result` or after an error. It is not
+     * normalized, and may be NULL. */
+    const struct val *reply;
 
     /* Private. */
     struct slice json;
-    int64_t revision; /* that the write got */
-    int64_t based_on; /* the revision of `current`; else 0 */
+    int64_t revision; /* the resourceVersion that the write produced */
+    int64_t based_on; /* the resourceVersion of the cached object that it changes, or 0 */
     struct event_note *on_success, *on_failure;
     const struct controller *controller;
-    struct work *work; /* NULL: it writes an event */
+    struct work *work; /* the key whose sync made it; NULL if it writes an Event */
     STAILQ_ENTRY(action) link;
 };
 
@@ -82,7 +104,8 @@ static inline bool action_failed(const struct action *action)
            action->code != action->harmless_code;
 }
 
-/* The action depends on no other, and none depends on it. Accepts NULL; returns its argument. */
+/* Make the action independent of the others, by setting `despite_failure` and `blocks_nothing`.
+ * Accepts NULL; returns its argument. */
 static inline struct action *action_set_apart(struct action *action)
 {
     if (action != NULL) {
@@ -116,7 +139,8 @@ const char *kube_path_of(struct arena *a, const struct kube_resource *resource,
 struct action *act_call(struct sync *s, const char *method, const struct kube_resource *resource,
                         const char *namespace, const char *name, const char *subresource,
                         struct val *body);
-/* A request to another path. For GET both set wants_result. */
+/* A request to a path that is no resource's. For a GET, this function and act_call set
+ * wants_result. */
 struct action *act_request(struct sync *s, const char *method, const char *path, struct val *body);
 
 struct action *act_create(struct sync *s, const struct kube_resource *resource, struct val *object);
@@ -131,7 +155,8 @@ struct action *act_patch(struct sync *s, const struct kube_resource *resource,
 /* The action's body is DeleteOptions, to which a controller may add. */
 struct action *act_delete(struct sync *s, const struct kube_resource *resource,
                           const struct val *current);
-/* The same on condition of its resourceVersion, so a lagging cache cannot cause the deletion. */
+/* Like act_delete, but on condition of the resourceVersion of `current`, so that a lagging cache
+ * cannot cause the deletion. */
 struct action *act_delete_unchanged(struct sync *s, const struct kube_resource *resource,
                                     const struct val *current);
 /* POST to a subresource such as "binding". */

@@ -21,7 +21,7 @@ struct anchor {
 /* All anchors of a LabelSelector together with a plain map of labels; either may be NULL.
  * The array ends with `{0}`. */
 struct anchor *anchors_of(struct arena *a, const struct val *selector, const struct val *labels);
-/* Of these, the one that the fewest pods of the namespace have. */
+/* Returns the one of `anchors` that the fewest pods of the namespace have. */
 struct anchor anchor_rarest(const struct kube_cache *cache, const char *namespace,
                             const struct anchor *anchors);
 size_t anchor_count(const struct kube_cache *cache, const char *namespace, struct anchor anchor);
@@ -29,7 +29,8 @@ size_t anchor_count(const struct kube_cache *cache, const char *namespace, struc
 struct objects anchor_pods(const struct kube_cache *cache, struct arena *a, const char *namespace,
                            struct anchor anchor);
 
-/* Both lists end with NULL. A pod has the anchor exactly if the lists have a topic in common. */
+/* These two return the topics of an anchor and of a pod's labels, as lists that end with NULL. A
+ * pod has the anchor exactly if the two lists have a topic in common. */
 const char **anchor_topics(struct arena *a, const char *namespace, struct anchor anchor);
 const char **anchor_topics_of_labels(struct arena *a, const char *namespace,
                                      const struct val *labels);

@@ -10,7 +10,8 @@
 #include "api/kube/object/val_pool.h"
 #include "controllers/frame/cache.h"
 
-/* Paths for val_keep, with those that the cache itself needs. */
+/* Builds the list of field paths that val_keep leaves in an object: the given ones, and those that
+ * the cache itself needs. */
 #define CACHE_KEEP(...)                                                                            \
     STRINGS("metadata.name", "metadata.namespace", "metadata.resourceVersion", __VA_ARGS__)
 
@@ -21,17 +22,18 @@ struct cache_table {
     struct kube_cache *cache;
     const char *namespace;     /* the only one that the informer asks for; NULL: all */
     void (*listed)(void *arg); /* optional: called with the cache's `arg` after each list */
-    enum cache_detail detail;  /* what the controllers need */
-    bool served;               /* discovery lists it */
-    bool loaded;               /* a list has ended */
+    enum cache_detail detail;  /* how much of each object the controllers need */
+    bool served;               /* the API server's discovery lists the resource */
+    bool loaded;               /* at least one list has been completed */
     bool failing;              /* the last list failed */
-    bool not_found;            /* with 404: it reached an older server than discovery did */
-    int64_t revision;          /* every change up to this resourceVersion is in the table */
-    int64_t listed_revision;   /* of the last list */
+    /* The last list failed with 404, because it reached an older server than discovery did. */
+    bool not_found;
+    int64_t revision;        /* every change up to this resourceVersion is in the table */
+    int64_t listed_revision; /* the resourceVersion of the last list */
     uint64_t n_changes;
     /* For the informer; each may be NULL, and is borrowed as long as the table. */
     const char *label_selector, *field_selector;
-    const char *const *kept_paths; /* a CACHE_KEEP; all else is dropped */
+    const char *const *kept_paths; /* the fields to keep, from CACHE_KEEP; all others are dropped */
     uint64_t n_lists;              /* private */
     struct dict entries;           /* private */
     struct dict buckets;           /* private */
@@ -44,7 +46,8 @@ struct kube_cache {
     void *arg;
     struct dict tables;       /* by "apiVersion/plural/kind/scope"; a table is never removed */
     char *discovery_failures; /* owned; NULL before the first discovery */
-    /* Set before the first object: objects share memory, and pods are indexed by label. */
+    /* Set this before the first object arrives if the cache holds a whole cluster. Objects then
+     * share memory, and pods are indexed by label. */
     bool is_cluster_wide;
     struct val_pool pool;                              /* private */
     struct arena *arena;                               /* private */
@@ -63,7 +66,8 @@ struct cache_table *cache_table_for(struct kube_cache *cache, const struct kube_
 struct cache_table *cache_table_of(const struct kube_cache *cache,
                                    const struct kube_resource *resource);
 
-/* A list: begin, put each item, end. The end removes what the list did not have. */
+/* To load the result of a LIST, call begin, then put for each item, then end. The end removes the
+ * objects that the list did not have. */
 void cache_list_begin(struct cache_table *table);
 void cache_list_put(struct cache_table *table, const struct val *object);
 /* Optional, for a shell that ends a list in pieces: remove the next object that the list lacked.

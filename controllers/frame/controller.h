@@ -27,28 +27,34 @@ struct sync {
     struct arena *arena;
     const struct kube_cache *cache;
     const struct controller_settings *settings;
-    void *state;    /* of the controller's `state_bytes` */
+    void *state;    /* the controller's own state, of controller.state_bytes */
     int64_t now_us; /* wall-clock time */
 
     const char *key;
-    const char *namespace, *name; /* the key around its first slash; without one, "" and the key */
+    /* The parts of the key before and after its first slash. For a key without a slash they are ""
+     * and the whole key. */
+    const char *namespace, *name;
     /* The key's last actions with their results, if one failed or had `wants_result`; else NULL.
      * Unless one has `wants_result` or a `memo`, only the first and the failed ones are there. */
     const struct action *previous;
 
-    const struct kube_resource *resource; /* in `changed`: that of the object */
+    const struct kube_resource *resource; /* in `changed`: the changed object's resource */
 
     /* Private. */
     struct action *first, *last;
     struct event_note *notes;
     struct worker *worker;
     struct work *work;
-    const struct action *weighed; /* the last one that the next two count */
+    const struct action *weighed; /* the last action counted in `bytes` and `n_creations` */
     size_t bytes;
     int64_t n_creations;
-    int64_t slice_ends_us; /* on the shell's CPU clock; 0 until the slice begins */
+    /* When this sync's time slice ends, on the shell's CPU clock. It is 0 until the slice
+     * begins. */
+    int64_t slice_ends_us;
     bool skips_rest, has_reported;
-    bool is_new_generation; /* in `changed`: of an object of the controller's own resource */
+    /* In `changed`: the object is of the controller's own resource, and its metadata.generation has
+     * changed. */
+    bool is_new_generation;
 };
 
 /* `before` is NULL for a new object and `after` for a deleted one. Otherwise both have one UID.
@@ -63,25 +69,29 @@ struct controller_watch {
 
 struct controller {
     const char *name;      /* for --controllers: "replicaset-controller" */
-    const char *alias;     /* its older name there, or NULL */
+    const char *alias;     /* its older name for --controllers, or NULL */
     const char *account;   /* its service account in kube-system; NULL: the program's own user */
     const char *component; /* the source of its events; NULL: its name */
     const char *agent;     /* its name as a field manager; NULL: the program's */
     bool off_by_default;
-    int64_t retry_max_us; /* 0: MANAGER_RETRY_MAX_US */
+    int64_t retry_max_us; /* the longest delay before a retry; 0: MANAGER_RETRY_MAX_US */
 
-    /* Ends with an empty row. The first resource is the one that sync_enqueue_owner looks for. */
+    /* The resources that the controller watches, ending with an empty row. The first one is the
+     * kind of owner that sync_enqueue_owner looks for. */
     const struct controller_watch *watches;
     /* Optional: a watched resource that older servers lack. While its list gets 404, the controller
      * runs with none of its objects. Once it is loaded, `first_key` is synced again. */
     const struct kube_resource *optional;
-    const struct subset_rule *subsets; /* optional: of watched resources, it needs only these */
-    /* Optional: changes of every served resource but events. Only subset_metadata_paths are sure
-     * to be there. */
+    /* Optional: filters for watched resources of which the controller needs only some objects. See
+     * subset.h. */
+    const struct subset_rule *subsets;
+    /* Optional: called for changes of every served resource except Events. The objects may be
+     * trimmed to the fields of subset_metadata_paths. */
     controller_changed_fn *changed_anywhere;
     const char *first_key; /* optional: synced once at the start */
     void (*sync)(struct sync *s);
-    /* Optional: the namespace whose share the key uses, if that is not sync.namespace. */
+    /* Optional: returns the namespace against whose fair share of requests the key counts, if that
+     * is not sync.namespace. */
     const char *(*namespace_of)(const struct sync *s);
 
     /* Optional: whether the settings call for this controller. */
@@ -92,7 +102,8 @@ struct controller {
     void (*deinit)(void *state);
 };
 
-/* Queue a key of this controller. Of several times the earliest counts, and a sync uses it up. */
+/* Queue a key of this controller, for now or for a later time. If a key is queued for several
+ * times, only the earliest is kept, and the next sync clears it. */
 void sync_enqueue(struct sync *s, const char *key);
 void sync_enqueue_at(struct sync *s, const char *key, int64_t time_us);
 void sync_enqueue_name(struct sync *s, const char *namespace, const char *name);
@@ -107,32 +118,39 @@ controller_changed_fn sync_enqueue_owner;
 const struct val *sync_object(const struct sync *s, const struct kube_resource *resource);
 /* The first resource that the controller watches. */
 const struct kube_resource *sync_own_resource(const struct sync *s);
-/* State the key's goal: that of `object` in its present generation, which takes about `size`
- * dependents. `n_done` counts those that have become ready or have finished; each rise is progress.
- * It must not be something that the controller can raise by itself. */
+/* Tell the rate limits what the key is working towards: the present generation of `object`, which
+ * needs about `size` dependents, such as pods. `n_done` counts the dependents that have become
+ * ready or have finished. Each rise of it counts as progress and allows more writes, so it must not
+ * be a number that the controller can raise by itself. */
 void sync_pursue(struct sync *s, const struct val *object, int64_t size, int64_t n_done);
-/* Whether the sync has had its share of the thread, by the shell's clock. Ask before each piece of
- * a long job, and keep your place in the state. The slice begins at the first call, which returns
- * false, so each sync gets one piece done. After a "yes" the key is synced again without a rest.
- * A call costs about as much as reading a clock. */
+/* Whether the sync has used up its time slice, by the shell's CPU clock. Ask before each piece of a
+ * long job, and keep your place in the state. The slice begins at the first call, which returns
+ * false, so each sync gets one piece done. After `true` the key is synced again without a pause. A
+ * call costs about as much as reading a clock. */
 bool sync_slice_is_over(struct sync *s);
-/* No rest follows this sync. For a key that works through a queue, where a later sync saves nothing. */
+/* Leave out the pause that normally follows a sync, in which changes collect for the next one. This
+ * is for a key that works through a queue, where waiting saves no work. */
 void sync_skip_rest(struct sync *s);
-/* Ask before each write that only reports, once it is clear that there is something to write. All
- * such writes share one rate. After a "no" the key is synced again once the rate allows it, and
- * reports how things are by then. Its other work goes on meanwhile. Events need no such call. */
+/* Whether a write that only reports status may be sent now. All such writes share one rate limit,
+ * so ask only when there is something to write. After `false` the key is synced again once the rate
+ * allows it, and reports how things are by then. Its other work goes on meanwhile. Events need no
+ * such call. */
 bool sync_may_report(struct sync *s);
-/* Whether the sync may build more actions. Ask in each iteration of a loop whose length a user
- * decides. After a "no" the key is synced again for the rest. */
+/* Whether the sync is still within its limits of memory and time, and so may build more actions.
+ * Ask in each iteration of a loop whose length a user decides. After `false` the key is synced
+ * again for the remaining work. */
 bool sync_has_room(struct sync *s);
-/* The same before a creation. A slowed key also gets a "no" until it has been granted a permit. */
+/* Like sync_has_room, before the creation of an object. A key that has created far more than its
+ * goal needs also gets `false`, until the shared rate limit grants it a permit. */
 bool sync_may_create(struct sync *s);
-/* The same for a dependent of which the goal takes only one, whatever its size. */
+/* Like sync_may_create, for an object of which the goal needs only one, whatever its size. Only the
+ * first creation for a goal needs no permit. */
 bool sync_may_create_sole(struct sync *s);
 /* The name of a served resource that cannot be listed at present, or NULL. */
 const char *sync_unlisted_resource(const struct sync *s, bool only_namespaced);
-/* When the manager last went on after a lapse of its Lease, or 0. The API may have been out of reach
- * until then, so silence before that time says nothing. */
+/* When the manager started, or last went on after its leader Lease had lapsed; 0 if that is
+ * unknown. The API may have been out of reach until then, so a heartbeat that is missing before
+ * that time proves nothing. */
 int64_t sync_resumed_us(const struct sync *s);
 /* The next number from the manager's seed. */
 uint64_t sync_random(struct sync *s);

@@ -10,7 +10,8 @@
 #include "base/timestamp.h"
 #include "controllers/frame/controller.h"
 
-/* A date that is less far ahead is waited for, so that a small correction repeats no CronJob. */
+/* A stored date that lies further than this in the future counts as wrong. A nearer one is waited
+ * for, so that a small correction of the clock does not repeat a CronJob's run. */
 #define DATES_AHEAD_MAX_US (TIMESTAMP_SECOND * 3 * 3600)
 /* A clock before 2020 has not been set yet, so the stored dates are the better ones. */
 #define DATES_SET_MIN_US (TIMESTAMP_SECOND * 1577836800)
@@ -21,7 +22,8 @@ static inline bool sync_is_misdated(const struct sync *s, int64_t time_us)
            sync_resumed_us(s) != 0;
 }
 
-/* A misdated event counts from the manager's start, which follows each step of the clock. */
+/* Returns the stored time of a past event. If that lies too far in the future, it returns the time
+ * of the manager's last start instead; the manager starts again after each step of the clock. */
 static inline int64_t sync_past_us(const struct sync *s, int64_t time_us)
 {
     return sync_is_misdated(s, time_us) ? sync_resumed_us(s) : time_us;

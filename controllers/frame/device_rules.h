@@ -16,7 +16,8 @@ void device_rules_file(struct arena *a, struct object_index *index, const struct
 /* The rules that select all devices of the pool, or one of them by name. */
 struct objects device_rules_of_pool(struct arena *a, const struct object_index *index,
                                     const char *driver, const char *pool);
-/* The two halves of a rule's selector. */
+/* Whether a rule's selector matches the driver and pool, and whether it matches the device's name.
+ * The rule selects a device if both hold. */
 bool device_rule_selects_pool(const struct val *rule, const char *driver, const char *pool);
 bool device_rule_selects_name(const struct val *rule, const char *device);
 

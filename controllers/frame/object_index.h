@@ -20,7 +20,8 @@ void object_index_set(struct object_index *index, struct slice key, const struct
                       bool present);
 /* Read only, and valid until the next change. */
 struct objects object_index_get(const struct object_index *index, struct slice key);
-/* The objects of one key after another, for a `position` from 0. Empty behind the last. */
+/* Returns the objects of the key at `position`, for a walk over all keys from 0. The list is empty
+ * past the last key. */
 struct objects object_index_at(const struct object_index *index, size_t position);
 /* Remove the objects of a key that fail the test. */
 void object_index_filter(struct object_index *index, struct slice key,

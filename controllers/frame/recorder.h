@@ -12,15 +12,20 @@
 #include "controllers/frame/controller.h"
 #include "controllers/frame/token_bucket.h"
 
-#define RECORDER_REMEMBERED_MAX 2048u /* events and budgets; over: the oldest is forgotten */
-#define RECORDER_UNSENT_MAX 16384u    /* over: new notes are dropped */
+/* How many events and budgets of objects are remembered. Beyond that the oldest is forgotten. */
+#define RECORDER_REMEMBERED_MAX 2048u
+#define RECORDER_UNSENT_MAX 16384u /* with this many unsent events, new notes are dropped */
 /* The most events that wait at the token bucket. A namespace may take only as many of these places
  * as it leaves free. */
 #define RECORDER_WAITING_MAX 16384u
-#define RECORDER_BURST 25 /* notes about one object; then one for each refill */
+/* One object's budget is this many notes at once, and then one in each RECORDER_REFILL_US. */
+#define RECORDER_BURST 25
 #define RECORDER_REFILL_US (300 * TIMESTAMP_SECOND)
-#define RECORDER_SIMILAR_MAX 9 /* messages with one reason; further ones share an event */
-#define RECORDER_SIMILAR_US (600 * TIMESTAMP_SECOND) /* after this pause the count starts again */
+/* This many different messages with one reason about one object get Events of their own. Further
+ * ones are combined into one Event. */
+#define RECORDER_SIMILAR_MAX 9
+/* After a pause of this length, the count of similar messages starts again. */
+#define RECORDER_SIMILAR_US (600 * TIMESTAMP_SECOND)
 
 struct recorder; /* opaque */
 
@@ -33,7 +38,8 @@ void recorder_add(struct recorder *r, const struct controller *controller,
  * write. The token bucket is borrowed until recorder_destroy. */
 void recorder_add_rate_limited(struct recorder *r, struct token_bucket *token_bucket,
                                const struct controller *controller, const struct event_note *notes);
-/* The next write, or NULL. It goes back to recorder_complete with its code. */
+/* Returns the next request that writes an Event, or NULL. The caller sends it, sets its `code` and
+ * passes it to recorder_complete. */
 struct action *recorder_next(struct recorder *r);
 void recorder_complete(struct recorder *r, struct action *action);
 

@@ -11,12 +11,16 @@
 
 #include "base/ip.h"
 
-#define RESERVED_HOLD_MS 60000u /* after a program has closed its port, as it may be restarting */
+/* A port stays reserved for this long after its program has closed it, because the program may be
+ * restarting. */
+#define RESERVED_HOLD_MS 60000u
 
 enum reserved_scope {
     RESERVED_HERE,      /* an address of this host */
     RESERVED_ELSEWHERE, /* another address */
-    RESERVED_OWN_CALLS, /* only for this host's own connections; a Service may serve all others */
+    /* The port is reserved only for connections that this host makes itself. A Service may serve it
+     * to all other clients. */
+    RESERVED_OWN_CALLS,
 };
 
 struct reserved_port {
@@ -26,24 +30,30 @@ struct reserved_port {
     uint16_t port;
     const char *owner; /* for messages: "the API server" */
     enum reserved_scope scope;
-    uint64_t until_ms; /* 0: it does not depend on a socket */
+    uint64_t until_ms; /* when the reservation expires; 0: it does not depend on an open socket */
 };
 
 /* In these lists, an address of length 0 stands for each of `addresses` and the loopback ones. */
 struct reserved_facts {
-    /* Those by which others know the host. A virtual IP that it holds at present is not one. */
+    /* The addresses by which others know the host. A virtual IP that it holds at present is not
+     * one. */
     const char *const *addresses;
     bool is_server;
-    const struct reserved_port *needed;       /* whether or not a socket is open */
-    const struct reserved_port *if_listening; /* beyond the usual ports */
-    const struct reserved_port *sockets;      /* the host's TCP listeners, as they are bound */
+    /* These ports are reserved whether or not a socket is open. */
+    const struct reserved_port *needed;
+    /* Ports that are reserved only while a program listens on them, in addition to the well-known
+     * ones that reserved.c lists. */
+    const struct reserved_port *if_listening;
+    const struct reserved_port *sockets; /* the host's TCP listeners, as they are bound */
     uint64_t now_ms;
 };
 
 struct reserved_ports {
     const struct reserved_port *first;
-    uint64_t version;              /* equal for equal reservations */
-    void (*refresh)(void *keeper); /* plans again without suspending; NULL if the list is fixed */
+    uint64_t version; /* equal for two plans with the same reservations */
+    /* `refresh` computes the reservations again, without suspending. It is NULL if the list is
+     * fixed. */
+    void (*refresh)(void *keeper);
     void *keeper;
     /* The TCP ports at which any program has listened for 127.0.0.1 within RESERVED_HOLD_MS. They are
      * kept only from the service proxy's relay, and do not count for `version`. */
@@ -56,22 +66,24 @@ void reserved_refresh(const struct reserved_ports *ports);
 
 /* Put a copy of `port` in front of `*list`. Its texts are shared. */
 void reserved_add(struct arena *a, const struct reserved_port **list, struct reserved_port port);
-/* The reservations that follow `before`. They share nothing with the arguments. */
+/* Compute the present reservations from the facts, keeping those of `before` that have not expired.
+ * The result shares no memory with the arguments. */
 struct reserved_ports reserved_plan(struct arena *a, const struct reserved_facts *facts,
                                     struct reserved_ports before);
 
-/* Whether a translation of `address` and a port would take this reservation. An unspecified
- * address stands for all of this host's in that family. */
+/* Whether a NAT rule for `address` and `port` would take traffic away from this reservation. An
+ * unspecified address stands for all of this host's in that family. */
 bool reserved_is_taken_by(const struct reserved_port *reserved, const struct ip *address,
                           const char *protocol, int64_t port);
-/* The first reservation for which that holds, or NULL. `ports` may be NULL. */
+/* The first reservation for which reserved_is_taken_by holds, or NULL. `ports` may be NULL. */
 const struct reserved_port *reserved_find(const struct reserved_ports *ports,
                                           const struct ip *address, const char *protocol,
                                           int64_t port);
-/* Whether some host may use the port: it is a usual one, or this host has it. `ports` may be NULL. */
+/* Whether some host of the cluster may use the port itself: it is one of the well-known ports, or
+ * is reserved on this host. `ports` may be NULL. */
 bool reserved_is_likely(const struct reserved_ports *ports, const char *protocol, int64_t port);
 
-/* "TCP/22", as in flags and conditions. */
+/* Parse a text such as "TCP/22", the form that flags and conditions use. */
 bool reserved_parse(const char *text, struct reserved_port *out);
 /* Add the ports in the text of an sshd_config to `*list`. */
 void reserved_add_ssh(struct arena *a, const struct reserved_port **list, const char *config);

@@ -12,12 +12,12 @@
 #include "controllers/frame/object_index.h"
 
 struct selection {
-    const struct kube_resource *resource; /* of the holders; set by the first one */
-    struct object_index holders;          /* by the topics of one anchor */
+    const struct kube_resource *resource; /* the holders' resource; set by the first holder */
+    struct object_index holders; /* indexed by one label that the selector requires; see anchor.h */
 };
 
 void selection_deinit(struct selection *selection);
-/* For the holders' `changed` function. */
+/* Update the index after a change of a holder. Call it from the holders' `changed` function. */
 void selection_file_holder(struct sync *s, struct selection *selection, const struct val *before,
                            const struct val *after);
 /* The holders that select the pod. */

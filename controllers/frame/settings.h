@@ -11,8 +11,10 @@
 #include "base/ip.h"
 
 struct node_settings {
-    int64_t period_us;                  /* between two looks at the zones */
-    int64_t grace_us, startup_grace_us; /* the longest silence of a node, and of a new one */
+    int64_t period_us; /* the time between two checks of the zones' health */
+    /* How long a node, and a newly registered node, may send no heartbeat before it counts as
+     * unreachable. */
+    int64_t grace_us, startup_grace_us;
     double eviction_rate, secondary_eviction_rate; /* nodes a second, in each zone */
     double unhealthy_zone_share;
     int64_t large_zone_nodes;
@@ -20,7 +22,7 @@ struct node_settings {
     /* One range for each IP family. Without pod ranges the nodes get none. */
     struct cidr pod_ranges[2], service_ranges[2];
     size_t n_pod_ranges, n_service_ranges;
-    unsigned node_prefix_bits[2]; /* of a node's part of each pod range */
+    unsigned node_prefix_bits[2]; /* the prefix length of a node's part of each pod range */
 };
 
 enum signer {
@@ -40,22 +42,28 @@ struct access_settings {
     struct slice root_ca, token_key;
     struct signer_files signers[N_SIGNERS];
     int64_t certificate_life_us;
-    int64_t
-        unused_token_us; /* until a generated token is disabled, and again until it is deleted */
+    /* A generated service account token is disabled after it has been unused for this long, and
+     * deleted after the same time again. */
+    int64_t unused_token_us;
 };
 
 struct autoscaler_settings {
     int64_t period_us;
-    int64_t down_window_us;     /* a higher proposal holds a smaller size back for so long */
-    int64_t warm_up_us;         /* after a pod's start, its CPU counts only once it is ready */
-    int64_t readiness_delay_us; /* a pod that is unready since so early was never ready */
+    /* The stabilization window for scaling down: a higher proposal prevents a smaller size for this
+     * long. */
+    int64_t down_window_us;
+    /* For this long after a pod's start, its CPU usage counts only once the pod is ready. */
+    int64_t warm_up_us;
+    /* A pod that became unready within this time of its start counts as never having been ready. */
+    int64_t readiness_delay_us;
     double tolerance;
 };
 
 struct controller_settings {
-    const char *instance;           /* this host's name, for events */
-    double requests_per_s;          /* of each controller, and of the events; 0: no limit */
-    int64_t requests_burst;         /* at least 1 with such a limit */
+    const char *instance; /* this host's name, for events */
+    /* The rate limit for each controller's requests, and for all Events together. 0 is no limit. */
+    double requests_per_s;
+    int64_t requests_burst;         /* at least 1 if requests_per_s is set */
     struct metrics *metrics;        /* may be NULL; no decision depends on it */
     const struct kube_gates *gates; /* see api/kube/schema/gates.h; may be NULL */
     struct node_settings nodes;
@@ -64,8 +72,8 @@ struct controller_settings {
     size_t slice_endpoints_max, mirrored_endpoints_max; /* at least 1 */
     bool never_provisions, never_forces_detach;
     const struct scheduler_config *scheduler; /* NULL: the default profile */
-    int64_t ended_pods_max;                   /* 0 or less: no limit */
-    bool keeps_garbage;                       /* the garbage collector is off */
+    int64_t ended_pods_max; /* terminated pods that are kept; 0 or less: no limit */
+    bool keeps_garbage;     /* the garbage collector is off */
 };
 
 #endif

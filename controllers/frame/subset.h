@@ -16,7 +16,7 @@
 /* For controller.subsets, which ends with an empty row. The controller also watches `resource`. */
 struct subset_rule {
     const struct kube_resource *resource;
-    const char *field_selector; /* on fields that never change */
+    const char *field_selector; /* selects the objects; it may use only immutable fields */
 };
 
 struct manager;
@@ -24,7 +24,7 @@ struct worker;
 
 /* Set worker->cache, and add the tables that the controller's subsets need. */
 void subsets_add(struct worker *worker);
-/* Before the manager's cache goes. */
+/* Free the subsets. Call it before the manager's cache is freed. */
 void subsets_deinit(struct manager *m);
 /* Paths for val_keep: what the controllers read of objects that none of them watches. */
 const char *const *subset_metadata_paths(void);

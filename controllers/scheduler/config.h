@@ -58,7 +58,7 @@ struct profile {
     const char *name;
     unsigned gates, filters, post_filters; /* sets of plugins */
     int64_t weights[N_PLUGINS];            /* 0: the plugin gives no score */
-    int64_t nodes_percent;                 /* 0: it depends on the size of the cluster */
+    int64_t nodes_percent;                 /* percentageOfNodesToScore; 0: by the cluster's size */
 
     struct fit_strategy strategy;
     struct scored_resources fit_resources, balance_resources;
@@ -68,8 +68,10 @@ struct profile {
     bool spread_is_built_in;
     int64_t hard_affinity_weight;
     bool ignores_preferences_of_others;
-    int64_t candidates_percent, candidates_min; /* nodes that a preemption compares */
-    const struct val *volumes_shape;            /* a list of {utilization, score} */
+    /* How many candidate nodes a preemption compares: a percentage of the nodes where it may help,
+     * and a minimum. */
+    int64_t candidates_percent, candidates_min;
+    const struct val *volumes_shape; /* a list of {utilization, score} */
     int64_t volumes_timeout_us, devices_timeout_us;
 };
 
@@ -87,7 +89,7 @@ enum basic_resource basic_resource_named(const char *name);
 /* Shared by config.c and config_args.c. */
 struct config_reader {
     struct arena *arena;
-    const char *error; /* the first one */
+    const char *error; /* the first error, or NULL */
 };
 
 void scheduler_config_fail(struct config_reader *r, const char *fmt, ...) PRINTF_LIKE(2, 3);

@@ -22,18 +22,21 @@ enum verdict {
 };
 
 struct plan_row {
-    uint64_t version; /* the node's, when `filtered` and `scored` were last right */
+    uint64_t version; /* layout.versions of the node when the cached results were computed */
     int32_t taints, preference;
-    bool filtered, scored; /* `verdict` is set; `fit` and `balance` are set */
-    bool rated;            /* the scores that do not depend on pods are set */
-    uint8_t verdict;       /* of the filters up to PLUGIN_FIT */
+    /* `filtered` means that `verdict` is valid, and `scored` that `fit` and `balance` are. */
+    bool filtered, scored;
+    bool rated;      /* the scores that do not depend on pods are set */
+    uint8_t verdict; /* the result of the filters up to PLUGIN_FIT */
     uint8_t fit, balance;
 };
 
-/* Rows do not depend on labels or images, so templates with equal requests share them. */
+/* The cached results for each node. They do not depend on a pod's labels or images, so plans for
+ * templates with equal requests share one table. */
 struct row_table {
     size_t n_plans, bytes;
-    struct slice key; /* the start of its plans' signatures; it is stored behind the rows */
+    /* The prefix that the signatures of its plans share. Its bytes are stored behind the rows. */
+    struct slice key;
     struct plan_row rows[];
 };
 
@@ -50,8 +53,8 @@ enum node_feature { FEATURE_RESTART_ALL, FEATURE_HOST_NETWORK_WITH_USERS, N_FEAT
 /* What the filters and scores read from a pod's containers and volumes. */
 struct pod_needs {
     struct objects ports; /* ContainerPorts with a hostPort */
-    const char **images;  /* with tags; ends with NULL */
-    size_t n_images;      /* of containers and volumes, for the scale of their score */
+    const char **images;  /* image names with their tags; ends with NULL */
+    size_t n_images;      /* the number of containers and image volumes, which scales the score */
     unsigned features;    /* a bit for each node_feature */
 };
 
@@ -61,24 +64,29 @@ struct plan {
     struct slice signature;
     TAILQ_ENTRY(plan) by_use;
     int64_t used_at_us;
-    size_t bytes;                           /* its part of scheduler.plans_bytes */
-    uint64_t visit;                         /* see scheduler.n_visits */
-    struct dict query_topics, trait_topics; /* under which it is filed */
+    size_t bytes;   /* its memory, as counted in scheduler.plans_bytes */
+    uint64_t visit; /* the last walk that met it; see scheduler.n_visits */
+    /* Its keys in scheduler.plans_by_query and plans_by_trait. See relations.c. */
+    struct dict query_topics, trait_topics;
 
     const struct val *pod;            /* a Pod with only the fields that its pods have in common */
-    const struct val *siblings;       /* see spread_owner_selector */
+    const struct val *siblings;       /* the selector of the pods' controller, or NULL */
     const struct val *service_labels; /* what the Services of its pods select, all in one map */
     const struct val *tolerations, *node_affinity;
     bool selects_nodes;
     struct pod_needs needs;
     const struct sched_image **images; /* those of `needs` that some node has; ends with NULL */
     struct row_table *table;
-    struct plan_row *rows; /* the table's, by slot */
-    uint8_t *image_scores; /* by slot: the score plus one, or 0; NULL when `images` is empty */
-    const struct dict *named_nodes; /* the set of the only possible ones; NULL: all */
+    struct plan_row *rows; /* the rows of `table`, indexed by a node's slot */
+    /* The cached image score of each slot plus one, or 0 if it has not been computed. The array is
+     * NULL when `images` is empty. */
+    uint8_t *image_scores;
+    const struct dict *named_nodes; /* the only nodes that its affinity allows; NULL: any node */
     struct spread *hard_spread, *soft_spread;
     struct affinity *affinity;
-    uint32_t n_counted; /* these three count the pods of the slots below it */
+    /* The two spreads and `affinity` have so far counted the pods on the nodes whose slot is below
+     * `n_counted`. */
+    uint32_t n_counted;
 
     /* The last refusal holds for further pods until something changes. */
     char *refusal; /* owned */
@@ -86,7 +94,7 @@ struct plan {
     uint64_t refused_at_change;
 };
 
-/* One slice of an attempt. */
+/* The working state of a scheduling attempt during one time slice. */
 struct cycle {
     struct sync *sync;
     struct scheduler *sched;
@@ -94,15 +102,15 @@ struct cycle {
     struct sched_pod *pod;
     const struct profile *profile;
     struct plan *plan;
-    unsigned filters; /* those that have something to check */
+    unsigned filters; /* the set of plugins that have something to check for this pod */
     struct pod_volumes *volumes;
     struct pod_devices *devices;
     struct dict *reasons; /* when set, refusals are counted here */
     struct attempt *attempt;
-    unsigned n_steps; /* see cycle_pauses */
+    unsigned n_steps; /* counts calls of cycle_pauses, which reads the clock only now and then */
     bool is_paused;
     bool is_interrupted; /* the slice ended within a filter, so its verdict says nothing */
-    const char *error;   /* the cycle cannot decide */
+    const char *error;   /* set when an error keeps the cycle from deciding */
 };
 
 /* The fitting nodes. A scorer fills `scores` and returns true, or has no opinion. */
@@ -122,17 +130,23 @@ struct attempt {
     enum attempt_phase phase;
     uint32_t n_done; /* nodes that this phase has looked at */
     bool was_paused;
-    uint64_t looked_at_change; /* nodes that changed later may fit, whatever `verdicts` says */
+    /* scheduler.n_changes when the search began. A node that has changed since may fit, whatever
+     * `verdicts` says. */
+    uint64_t looked_at_change;
     uint64_t spent_ns;
-    uint32_t resume_slot; /* taken from the pod */
-    bool follows_draft;   /* likewise */
+    /* Copies of sched_pod.resume_slot and has_drafted, which are cleared when the attempt
+     * begins. */
+    uint32_t resume_slot;
+    bool follows_draft;
     struct sample sample;
-    struct sched_node *rechecked; /* where a second look at some nodes was interrupted, or NULL */
-    enum verdict *verdicts;       /* by slot */
+    /* The node at which a time slice ended while nodes were being checked a second time, or NULL.
+     * The next slice goes on there. */
+    struct sched_node *rechecked;
+    enum verdict *verdicts; /* by slot */
     struct dict reasons;
     struct preemption *preemption;
     struct device_progress *devices;
-    const struct sched_node *sieved; /* whose devices were searched last */
+    const struct sched_node *sieved; /* the node whose devices were searched last */
 };
 
 typedef enum verdict filter_fn(struct cycle *c, const struct sched_node *node);
@@ -140,7 +154,8 @@ typedef bool scorer_fn(struct cycle *c, struct sample sample);
 
 /* --- cycle.c --- */
 
-/* Begin or continue the pod's cycle. If scheduler.attempt is set afterwards, it has paused. */
+/* Begin or continue the pod's cycle. If scheduler.attempt is still set afterwards, the cycle has
+ * paused and has to be continued. */
 void cycle_run(struct sync *s, struct sched_pod *pod);
 /* Forget the attempt, finished or not. */
 void cycle_end(struct scheduler *sched);
@@ -149,9 +164,9 @@ bool cycle_pauses(struct cycle *c);
 /* Run all filters, also against the pods that are nominated for the node. If that sets
  * `is_interrupted`, the node does not fit for now: pause, and ask again in the next slice. */
 enum verdict cycle_filter(struct cycle *c, uint32_t slot);
-/* Count a reason, and return the verdict. */
+/* Count `reason` for the message that explains why no node fits, and return `verdict`. */
 enum verdict cycle_refuse(struct cycle *c, enum verdict verdict, const char *reason);
-/* "0/3 nodes are available: ..." */
+/* Build the message "0/3 nodes are available: ..." from the counted reasons. */
 const char *cycle_summary(struct cycle *c, const struct dict *reasons);
 /* Pretend that a pod comes (1) or goes (-1). The caller undoes it before the cycle ends. */
 void cycle_suppose(struct cycle *c, struct sched_node *node, const struct sched_pod *pod, int sign);
@@ -166,13 +181,15 @@ MUST_CHECK const char *cycle_preempt(struct cycle *c, const enum verdict *verdic
 /* --- plan.c --- */
 
 struct plan *plan_for(struct cycle *c);
-/* A plan for this slice alone. It has no rows, and knows nothing of other pods. */
+/* Make a temporary plan that lasts only for this time slice. It caches no results for nodes, and
+ * knows nothing of other pods. */
 struct plan *plan_sketch(struct cycle *c);
 void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node,
                 const struct sched_pod *pod, int sign);
 void plans_drop(struct scheduler *sched);
 
-/* The row of a node, without what has gone stale. */
+/* Returns the plan's cached results for a node, after invalidating those that a change of the
+ * node's pods has made stale. */
 static inline struct plan_row *plan_row(const struct cycle *c, uint32_t slot)
 {
     struct plan_row *row = &c->plan->rows[slot];
@@ -188,12 +205,15 @@ static inline struct plan_row *plan_row(const struct cycle *c, uint32_t slot)
 /* Prepend the query for pods that match a LabelSelector and a map of labels. */
 struct query *query_add(struct arena *a, struct query **queries, const struct val *selector,
                         const struct val *labels);
-/* File the cycle's new plan, and count the placed pods that concern it, unless they are many. */
+/* Add the cycle's new plan to the indexes, and count the placed pods that concern it. If there are
+ * many, the counting is left to relations_complete. */
 void relations_add_plan(struct cycle *c, struct plan *plan);
-/* Count the rest for the cycle's plan. It may pause. */
+/* Count the placed pods that the cycle's plan has not counted yet, node by node. It may pause the
+ * cycle. */
 void relations_complete(struct cycle *c);
 void relations_remove_plan(struct scheduler *sched, struct plan *plan);
-/* A pod has come to its node (1), or is about to leave it (-1). */
+/* Update the plans that a pod concerns, after it has come to its node (sign 1) or before it leaves
+ * (-1). */
 void relations_count_pod(struct sync *s, struct sched_pod *pod, int sign);
 void relations_deinit(struct scheduler *sched);
 
@@ -207,7 +227,8 @@ struct pod_needs sched_needs(struct arena *a, const struct val *pod);
 /* NULL unless the pod's affinity limits it to certain names, which are borrowed from the pod. */
 struct dict *sched_named_nodes(struct arena *a, const struct val *pod);
 int64_t sched_image_score(struct cycle *c, uint32_t slot);
-/* Set `taints` and `preference`. */
+/* Set the row's `taints` and `preference`, the raw scores for the node's taints and for preferred
+ * node affinity. */
 void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan_row *row);
 
 /* --- fit.c --- */
@@ -217,14 +238,14 @@ void demand_deinit(struct demand *demand);
 bool demand_equal(const struct demand *x, const struct demand *y);
 void fit_read_capacity(struct sched_node *node);
 filter_fn filter_fit;
-/* Set `fit` and `balance`. */
+/* Set the row's scores `fit` and `balance` for the node. */
 void fit_score(struct cycle *c, const struct sched_node *node, struct plan_row *row);
 
 /* --- spread.c --- */
 
 /* The LabelSelector of the pod's controller, if that spreads its pods by default. */
 struct val *spread_owner_selector(struct cycle *c);
-/* For plan.service_labels. */
+/* Merge the selectors of the Services that select the pod into one map, for plan.service_labels. */
 struct val *spread_service_labels(struct cycle *c);
 /* All that spread_create learns from the pod's labels: whether each constraint selects the pod,
  * and the values of its matchLabelKeys. */

@@ -11,12 +11,16 @@
 #include "controllers/scheduler/cycle.h"
 
 #define CLAIM_DEVICES_MAX 32u /* the API's limit for one allocation */
-#define POD_DEVICES_MAX 128u  /* allocated at once; it bounds the recursion. Over: no node fits. */
-/* Each node has some steps of its own. Further ones come from a reserve that all nodes of a cycle
- * share. A node for which both run out does not fit. */
+/* The most devices that are allocated for one pod at once, which bounds the search's recursion. A
+ * pod that needs more fits no node. */
+#define POD_DEVICES_MAX 128u
+/* The search for devices may take DEVICE_STEPS_OF_NODE steps on each node. Further steps come from
+ * a reserve of DEVICE_STEPS_OF_CYCLE that all nodes of a cycle share. A node for which both run out
+ * does not fit. */
 #define DEVICE_STEPS_OF_NODE 128
 #define DEVICE_STEPS_OF_CYCLE 100000
-/* The same for the work of selectors, in CEL's steps. The reserve lasts for over a second. */
+/* The same two budgets for evaluating CEL selectors, in CEL's steps. Using up the reserve takes
+ * over a second. */
 #define DEVICE_WORK_OF_NODE 300000u
 #define DEVICE_WORK_OF_CYCLE 30000000u
 
@@ -25,23 +29,26 @@ enum device_outcome { DEVICES_UNTRIED, DEVICES_FOUND, DEVICES_LACKING, DEVICES_A
 struct device {
     const struct val *spec;
     const struct val *slice; /* the spec of its ResourceSlice */
-    const struct val *place; /* whichever of the two has nodeName, nodeSelector or allNodes */
-    const char *id;          /* driver/pool/name */
-    int64_t revision;        /* of its ResourceSlice */
+    /* `place` is `spec` or `slice`, whichever has nodeName, nodeSelector or allNodes. */
+    const struct val *place;
+    const char *id;   /* driver/pool/name */
+    int64_t revision; /* the resourceVersion of its ResourceSlice */
     struct device_pool *pool;
     const struct val *taints; /* its own, and those of DeviceTaintRules */
     int n_users, n_sole_users;
     struct dict capacity_left; /* struct quantity by name */
-    struct device *next;       /* on the node at hand */
+    struct device *next;       /* the next device that the node being searched offers */
 };
 
 /* One way to fill a request: its `exactly`, or an element of its `firstAvailable`. */
 struct device_option {
     struct device_option *next;
     const struct val *spec, *class;
-    const char *name;  /* "request" or "request/subrequest" */
-    int64_t points;    /* higher for an earlier element */
-    struct dict takes; /* by device id: a map of the capacity it would use, or a null */
+    const char *name; /* "request" or "request/subrequest" */
+    int64_t points;   /* higher for an earlier element */
+    /* Caches by device ID what the option would use of that device: a map of capacities, or a null
+     * value if the device does not match. */
+    struct dict takes;
 };
 
 struct device_request {
@@ -49,7 +56,8 @@ struct device_request {
     const struct val *claim;
     const char *name;
     struct device_option *options;
-    int64_t n_twins; /* the requests right behind it that could trade their devices with it */
+    /* The number of requests directly after this one that are interchangeable with it. */
+    int64_t n_twins;
 };
 
 struct device_pick {
@@ -59,38 +67,42 @@ struct device_pick {
     const struct val *takes;
 };
 
-/* What the pod's extended resources need on some of the nodes. */
+/* The ResourceClaim that a pod needs for its extended resources, on those nodes that do not list
+ * them as allocatable. */
 struct extended_need {
-    const struct val *claim; /* NULL: these nodes list all the resources */
+    const struct val *claim; /* NULL if these nodes list all the resources, so none is needed */
     bool is_draft;           /* the claim does not exist yet */
-    struct val *mappings;    /* for the pod's status */
+    struct val *mappings;    /* the requestMappings for the pod's status */
     struct device_request *requests;
     const char *obstacle;
 };
 
 struct pod_devices {
-    struct dict claims;               /* by name */
-    struct device_request *requests;  /* of the claims without an allocation */
-    struct device_request **tail;     /* where those of an extended_need are joined to them */
-    struct dict classes;              /* by the extended resource that they provide */
-    struct dict needs;                /* struct extended_need by the resources that it covers */
-    const struct val *misplaced;      /* a claim in the way whose allocation no other pod uses */
+    struct dict claims;              /* by name */
+    struct device_request *requests; /* the requests of the claims that have no allocation yet */
+    /* `tail` is the end of that list, where the requests of an extended_need are added. */
+    struct device_request **tail;
+    struct dict classes; /* DeviceClasses by the extended resource that they provide */
+    struct dict needs;   /* struct extended_need by the resources that it covers */
+    /* `misplaced` is a claim whose allocation keeps the pod from a node, and that no other pod
+     * uses, so it can be deallocated. */
+    const struct val *misplaced;
     struct dict pools;                /* by driver/name */
-    struct objects roaming;           /* slices that name no node */
+    struct objects roaming;           /* ResourceSlices without a nodeName */
     struct dict programs;             /* compiled selectors by their text */
-    int64_t *points;                  /* by slot */
-    enum device_outcome *outcomes;    /* by slot */
-    int n_spare_steps;                /* what is left of the reserve */
-    uint64_t spare_work;              /* likewise */
-    const struct sched_node *glutton; /* the node that used it up, or NULL */
-    bool starves_others;              /* the search on a later node was abandoned */
+    int64_t *points;                  /* each node's raw score, by slot */
+    enum device_outcome *outcomes;    /* the result of each node's search, by slot */
+    int n_spare_steps;                /* what is left of DEVICE_STEPS_OF_CYCLE */
+    uint64_t spare_work;              /* what is left of DEVICE_WORK_OF_CYCLE */
+    const struct sched_node *glutton; /* the node that used up the reserve, or NULL */
+    bool starves_others;              /* a later node's search was then abandoned */
 
     /* The search on the node at hand. */
     struct device *offered;
     bool lacks_slices;
     int n_steps_left;      /* negative once the search is abandoned or interrupted */
-    uint64_t earlier_work; /* of its selectors, before this run of the search */
-    uint64_t n_looks;      /* at devices, in this run */
+    uint64_t earlier_work; /* CEL steps spent on this node before the search was last restarted */
+    uint64_t n_looks;      /* checks of devices since the search was last restarted */
     struct device_pick picks[POD_DEVICES_MAX];
     size_t n_picks;
 };
@@ -99,19 +111,23 @@ struct pod_devices {
 
 /* Whether all claims of the pod exist and may be used by it. */
 bool devices_are_claimed(struct cycle *c);
-/* Set c->devices and add the filter, if the pod needs claims. Returns NULL or an obstacle. */
+/* Set c->devices and enable the device filter, if the pod needs claims. Returns NULL, or why the
+ * pod cannot be scheduled on any node. */
 MUST_CHECK const char *devices_prepare(struct cycle *c);
 filter_fn filter_devices;
 scorer_fn devices_score;
 /* Keep what the searches have found for the cycle's next slice. */
 void devices_pause(struct cycle *c);
-/* Before a search is repeated on a node that has passed. */
+/* Restore the cycle's shared budgets. Call it before a search is repeated on a node that has
+ * passed. */
 void devices_refill_reserve(struct cycle *c);
-/* After the pass over the nodes. */
+/* Call it after the pass over the nodes. If one node used up the shared budget and starved others,
+ * the pod's next attempt starts behind that node. */
 void devices_end_search(struct cycle *c);
 /* When no node fits: give up an allocation that is in the way. Returns whether there was one. */
 bool devices_release(struct cycle *c);
-/* Whether the pod needs a new claim on this node. It is then the whole of the pod's decision. */
+/* Returns whether the pod needs a new ResourceClaim for its extended resources on this node. If so,
+ * the pod's decision is only to create that claim, and the pod gets another cycle afterwards. */
 bool devices_draft(struct cycle *c, const struct sched_node *node);
 /* Add the writes that allocate and reserve the claims to the pod's decision. */
 void devices_reserve(struct cycle *c, const struct sched_node *node);
@@ -120,18 +136,20 @@ bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char *
 
 /* --- device_extended.c --- */
 
-/* For pod_devices.classes. */
+/* Returns DeviceClasses by the extended resource that they provide, for pod_devices.classes. */
 struct dict extended_classes(struct cycle *c);
 /* Whether the pod gets a resource through a claim on this node. */
 bool extended_is_claimed(const struct cycle *c, const struct sched_node *node,
                          const char *resource);
-/* A ResourceClaim for those resources; NULL when there are none. */
+/* Build a ResourceClaim for the extended resources that the pod gets through a claim on this node.
+ * Returns NULL when there are none. */
 struct val *extended_draft(struct cycle *c, const struct sched_node *node, struct val **mappings);
 
 /* --- device_pools.c --- */
 
 void devices_prepare_pools(struct cycle *c);
-/* Set `offered` and `lacks_slices`. */
+/* Collect the devices that the node can use in pod_devices.offered, and set `lacks_slices` if one
+ * of their pools is incomplete or has duplicates. */
 void devices_offer(struct cycle *c, const struct sched_node *node);
 /* The attribute or capacity `name` in `map`. Either may leave out the domain of the driver. */
 const struct val *device_property(const struct device *device, const struct val *map,
@@ -141,7 +159,8 @@ bool device_use(struct device *device, const struct val *takes, int sign);
 
 /* --- device_selectors.c --- */
 
-/* Around each run of a search. The second is left out after an interruption. */
+/* Call these before and after each run of a search on a node, to account for the work of its CEL
+ * selectors. Leave the second call out if the search was interrupted. */
 void devices_begin_sieve(struct cycle *c, const struct sched_node *node);
 void devices_end_sieve(struct cycle *c);
 /* Whether the selectors of the option and its class match. It may abandon or interrupt the search. */
@@ -152,7 +171,8 @@ bool device_is_selected(struct cycle *c, const struct device_request *request,
 
 /* Set `n_twins` of all requests. */
 void devices_find_twins(struct device_request *requests);
-/* DEVICES_FOUND sets `picks`. DEVICES_UNTRIED comes with cycle.is_interrupted. */
+/* Search the node for devices that fill all requests. DEVICES_FOUND sets pod_devices.picks.
+ * DEVICES_UNTRIED means that the time slice ended first, and cycle.is_interrupted is set. */
 enum device_outcome devices_search(struct cycle *c, const struct sched_node *node);
 /* Whether a constraint's or configuration's list of requests covers the pick. */
 bool device_pick_is_named(const struct device_pick *pick, const struct val *entry);

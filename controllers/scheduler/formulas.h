@@ -25,18 +25,20 @@ struct fit_strategy {
 };
 
 int64_t score_fit(struct fit_strategy strategy, const struct usage *usages, size_t n);
-/* The share of `capacity` that `wanted` takes, on a list of {utilization, score}. */
+/* The score that the curve `shape`, a list of {utilization, score}, gives for using `wanted` of
+ * `capacity`. */
 int64_t score_on_shape(const struct val *shape, quantity_digits wanted, quantity_digits capacity);
-/* 75 when the pod leaves the node's resources as evenly used as they were. */
+/* The score for a balanced use of resources. It is 75 when the pod leaves the node's resources as
+ * evenly used as they were. */
 int64_t score_balance(const struct usage *usages, size_t n);
 int64_t score_images(int64_t bytes, size_t n_images);
 
 /* These bring raw scores into 0..SCORE_MAX. */
 void score_scale_to_highest(int64_t *scores, size_t n);
 void score_scale_to_range(int64_t *scores, size_t n);
-void score_scale_spread(int64_t *scores, size_t n); /* the lowest wins */
+void score_scale_spread(int64_t *scores, size_t n); /* the lowest raw score becomes the highest */
 
-/* The search ends after this many fitting nodes. */
+/* Returns after how many fitting nodes the search for a pod ends. */
 size_t score_sample_size(size_t n_nodes, int64_t percent);
 
 #endif

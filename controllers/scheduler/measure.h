@@ -18,7 +18,7 @@ void sched_measure_cycle(const struct scheduler *sched, const struct sched_pod *
                          uint64_t start_ns, bool found_node);
 void sched_measure_binding(const struct sync *s, const struct sched_pod *pod);
 void sched_measure_failure(const struct sync *s, const struct sched_pod *pod);
-/* The claims of an assumed pod are ready. */
+/* Record that the volume claims of a pod that has been given a node are now bound. */
 void sched_measure_volumes(const struct sync *s, const struct sched_pod *pod);
 void sched_measure_queues(const struct scheduler *sched);
 

@@ -23,17 +23,19 @@ struct supply {
     struct object_index marked_volumes; /* by the "namespace/name" of their claimRef */
     struct object_index slices, claims; /* by supply_pool_id */
     struct object_index taint_rules;    /* see device_rules.h */
-    struct object_index roaming_slices; /* those that name no node, under "" */
+    struct object_index roaming_slices; /* slices without a nodeName, under the key "" */
 };
 
 void supply_deinit(struct supply *supply);
 /* For a `changed` function. It ignores other resources. */
 void supply_note(struct sync *s, struct supply *supply, const struct val *before,
                  const struct val *after);
-/* The topics with all objects of the class that the node may reach. The list ends with NULL. */
+/* Returns the index keys under which all objects of the storage class are found that the node may
+ * reach. The list ends with NULL. */
 const char **supply_topics(struct arena *a, const struct reach_index *index, const char *class,
                            const struct val *node);
-/* "driver/pool" of a slice's spec ("pool.name") or of an allocation's result ("pool"). */
+/* Returns "driver/pool" for the spec of a ResourceSlice, with the `name_path` "pool.name", or for
+ * an allocation's result, with "pool". */
 const char *supply_pool_id(struct arena *a, const struct val *source, const char *name_path);
 
 #endif

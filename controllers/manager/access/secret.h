@@ -24,7 +24,8 @@ int64_t secret_expires_us(struct arena *a, const struct val *secret);
 
 /* The name of the service account whose token this is; NULL for any other Secret. */
 const char *secret_account_name(const struct val *secret);
-/* Whether the account of that name exists and is not a later one than the token's. */
+/* Whether `account` exists and is the ServiceAccount for which the token was made, and not a later
+ * one of the same name. */
 bool secret_belongs_to(const struct val *secret, const struct val *account);
 
 #endif

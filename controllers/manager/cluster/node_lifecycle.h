@@ -13,10 +13,14 @@
 #include "controllers/frame/records.h"
 
 struct node_health {
-    bool registered;     /* it has been synced */
-    int64_t heard_us;    /* when this process last saw a heartbeat; the node's clock is not used */
-    int64_t evict_at_us; /* its turn for a NoExecute taint; INT64_MAX while it has none */
-    int64_t doubted_us;  /* the heard_us for which the server was last asked */
+    bool registered;  /* it has been synced */
+    int64_t heard_us; /* when this process last saw a heartbeat; the node's clock is not used */
+    /* The time at which the zone's eviction rate lets the node get a NoExecute taint. It is
+     * INT64_MAX while the node has not been given such a turn. */
+    int64_t evict_at_us;
+    /* The cache may lag, so the server is asked before a node counts as silent. `doubted_us` is the
+     * value of `heard_us` at the last such question. */
+    int64_t doubted_us;
     uint64_t read_renewal; /* a hash of the renewTime that the server last gave when asked */
 };
 
@@ -28,7 +32,8 @@ struct node_lifecycle {
 
 /* Whether the node has a NoExecute taint for being unready or unreachable. */
 bool node_is_being_emptied(const struct val *node);
-/* Hand out the turns of one monitor period. It queues its key again while a node is unready. */
+/* Give unready nodes their times for a NoExecute taint within the next monitor period, at each
+ * zone's eviction rate. It queues its key again while a node is unready. */
 void node_zones_sync(struct sync *s);
 
 #endif

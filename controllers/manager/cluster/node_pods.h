@@ -17,11 +17,13 @@ void node_enqueue_pods(struct sync *s, const struct val *node);
 void node_pod_mark_disrupted(struct sync *s, const struct val *pod, struct val *patch,
                              const char *reason, const char *message);
 
-/* Whether quick failover has marked the pod's node. The pod's own status is then out of date. */
+/* Whether the built-in quick failover has marked the pod's node as silent. The pod's own status is
+ * then out of date. */
 bool node_pod_is_silent(const struct sync *s, const struct val *pod);
-/* Ready, and not on such a node. */
+/* Whether the pod is Ready and its node is not marked as silent. */
 bool node_pod_is_ready(const struct sync *s, const struct val *pod);
-/* For the `changed` function of nodes: the node's pods if its mark has changed, and else none. */
+/* For the `changed` function of nodes: returns the node's pods if it has just gained or lost the
+ * mark of a silent node, and otherwise an empty list. */
 struct objects node_pods_of_changed_silence(struct sync *s, const struct val *before,
                                             const struct val *after);
 

@@ -23,16 +23,17 @@ struct val *quota_usage_in(struct arena *a, int64_t now_us, const struct val *qu
 
 struct quota_tally *quota_tally_create(struct sync *s, const struct val *quota);
 void quota_tally_free(void *tally);
-/* Count on until the slice is over. Returns whether the sums are complete. */
+/* Go on counting objects until the sync's time slice is over. Returns whether the sums are
+ * complete. */
 bool quota_tally_complete(struct sync *s, struct quota_tally *tally, const struct val *quota);
-/* For a `changed` function. */
+/* Update the sums after a change of an object. Call it from a `changed` function. */
 void quota_tally_note(struct sync *s, struct quota_tally *tally, const struct val *quota,
                       const struct val *before, const struct val *after);
 struct quantity quota_tally_sum(const struct quota_tally *tally, const char *name);
 /* Whether the next count should use this tally again. A small one is not worth its memory, an old
  * one may have overdue pods, and sums of enormous amounts are not exact. */
 bool quota_tally_is_worth_keeping(const struct quota_tally *tally, int64_t now_us);
-/* When it becomes too old. */
+/* The time at which the tally becomes too old to be used again. */
 int64_t quota_tally_ends_us(const struct quota_tally *tally);
 
 #endif

@@ -12,13 +12,17 @@
 #include "controllers/manager/network/service_ports.h"
 
 #define ENDPOINTS_LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader"
-#define ENDPOINTS_REPAIR_US TIMESTAMP_SECOND /* until an edit by another writer is undone */
+/* The delay before another writer's edit of the endpoints is undone. */
+#define ENDPOINTS_REPAIR_US TIMESTAMP_SECOND
 
 struct backends {
     struct selection selection;
     struct dict triggers; /* records: the time of each Service's latest known change */
-    struct dict slices;   /* EndpointSlices only: links from a Service's key */
-    struct dict balanced; /* likewise: records of the Services with automatic hints */
+    /* The last two are used only by the EndpointSlice controller. `slices` leads from a Service's
+     * key to its slices (links.h), and `balanced` has a record for each Service with automatic
+     * topology hints. */
+    struct dict slices;
+    struct dict balanced;
 };
 
 /* The parts of a controller whose state is a struct backends and whose keys are Services. */
@@ -38,7 +42,7 @@ const char *backends_trigger_time(struct sync *s, const struct val *service, str
  * ready pods on other nodes serve all its ports in all its IP families. */
 struct dict backends_withdrawn(struct sync *s, const struct val *service,
                                const struct service_ports *ports, struct objects pods);
-/* Ready, and not among those. */
+/* Whether the pod is ready and is not in `withdrawn`, the result of backends_withdrawn. */
 bool backend_serves(const struct dict *withdrawn, const struct val *pod);
 
 /* NULL when the pod has no address of the family, or has ended. */

@@ -10,27 +10,29 @@
 
 #include "controllers/frame/controller.h"
 
-/* Its message lists the ports, as in "TCP/80/IPv4". An older entry "TCP/80" stands for all families.
- * They are in the status, because a tenant cannot write that. */
+/* A condition of a Service whose message lists the host ports that it holds, as in "TCP/80/IPv4".
+ * An older entry "TCP/80" stands for all families. The ports are kept in the status, because a
+ * tenant cannot write that. */
 #define BALANCER_HELD_CONDITION "pintle/PortsHeld"
 
-/* Zero it. */
+/* It starts zeroed. */
 struct handover {
     /* Records by a Service's UID: how often others have replaced its addresses. */
     struct dict overwrites;
-    size_t n_yielded; /* Services */
+    size_t n_yielded; /* the number of Services that have been left to another controller */
 };
 
 void handover_deinit(struct handover *h);
 /* Call it for each change of a Service. */
 void handover_observe(struct sync *s, struct handover *h, const struct val *before,
                       const struct val *after);
-/* For a Service that the built-in balancer wants: give it up, or let it wait for the other
- * controller. False: it is to be served. */
+/* Call it for a Service that the built-in balancer would serve. Returns true if it gives the
+ * Service up to another controller, or waits so that the other one can take a new Service first.
+ * Returns false if the built-in balancer is to serve it. */
 bool handover_steps_back(struct sync *s, const struct handover *h, const struct val *service);
 /* Whether the status has a condition of the built-in balancer. */
 bool handover_has_traces(const struct val *service);
-/* Take its addresses and conditions out of the status. */
+/* Take the built-in balancer's addresses and conditions out of the Service's status. */
 void handover_withdraw(struct sync *s, const struct val *service);
 
 #endif

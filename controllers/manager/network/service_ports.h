@@ -15,14 +15,16 @@
 struct service_ports {
     struct arena *arena;
     const struct val **specs;
-    int64_t *next;       /* by position: that of the next port of its class, or -1 */
+    /* For each index in spec.ports, the index of the next port of the same class, or -1. */
+    int64_t *next;
     struct dict classes; /* by the protocol and the name of the target */
 };
 
-/* It has no padding, so its bytes can be a key. */
+/* One class of ports that a pod serves. The struct has no padding, so its bytes can be a dict's
+ * key. */
 struct port_offer {
-    int64_t class;  /* the position of its first port; -1: it has none */
-    int64_t number; /* 0: each port has its own */
+    int64_t class;  /* the index of the class's first port in spec.ports; -1: no port */
+    int64_t number; /* the pod's port number; 0: each port has its own numeric targetPort */
 };
 
 struct port_offers {
@@ -31,7 +33,7 @@ struct port_offers {
 };
 
 struct service_ports service_ports_of(struct arena *a, const struct val *service);
-/* In the order of their classes. */
+/* Returns the classes of ports that the pod serves, sorted by class. */
 struct port_offers service_ports_offered(const struct service_ports *ports, const struct val *pod);
 /* The ports of some offers as endpoints list them, in the Service's order. */
 struct val *service_ports_list(const struct service_ports *ports, struct port_offers offers);

@@ -14,9 +14,9 @@ struct slice_plan {
     const struct val *owner;
     const char *manager;      /* for the managed-by label */
     struct val *model;        /* has the namespace, labels and annotations of each slice */
-    bool owns_annotations;    /* else those of an existing slice stay */
+    bool owns_annotations;    /* false: an existing slice keeps its own annotations */
     const char *trigger_time; /* may be NULL */
-    size_t endpoints_max;     /* in one slice */
+    size_t endpoints_max;     /* the most endpoints in one slice */
     struct dict groups;       /* private; starts as an empty dict in the sync's arena */
 };
 

@@ -20,8 +20,8 @@ struct disk {
 struct disk disk_of(struct arena *a, const struct val *volume);
 /* Its name in the status of a Node: DISK_PREFIX, the driver, "^" and the handle. */
 const char *disk_name(struct arena *a, const struct val *volume);
-/* The member of a volume's spec, or of a pod's volume, that a kubelet wants attached and that no
- * CSI driver serves; NULL when there is none. */
+/* Returns the name of an in-tree volume source, in a volume's spec or a pod's volume, that a
+ * kubelet expects to be attached and that no CSI driver serves; NULL when there is none. */
 const char *disk_old_source(const struct val *source);
 
 #endif

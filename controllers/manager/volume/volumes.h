@@ -32,9 +32,11 @@ const struct val *volume_claim_of_pod(struct sync *s, const struct val *pod,
 void volume_note_pod(struct sync *s, struct dict *users, const struct val *before,
                      const struct val *after);
 
-/* The answer to the key's last read, if that was made for this revision of `object`. */
+/* Returns the key's last read from the API server, if volume_mark_read marked it for the present
+ * resourceVersion of `object` and it got an object or 404. Otherwise it returns NULL. */
 const struct action *volume_live_answer(const struct sync *s, const struct val *object);
-/* Mark the sync's first action as such a read. */
+/* Note the resourceVersion of `object` in `read`, so that volume_live_answer finds the answer in
+ * the next sync. `read` has to be the sync's first action. */
 void volume_mark_read(struct sync *s, struct action *read, const struct val *object);
 
 #endif

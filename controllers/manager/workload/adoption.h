@@ -15,9 +15,11 @@
 struct adoption {
     const struct kube_resource *owner_resource, *child_resource;
     const struct val *owner;
-    bool (*matters)(const struct val *child); /* optional: others keep their owner references */
-    bool (*fits)(const struct val *owner, const struct val *child); /* optional: a further test */
-    const char *finalizer; /* optional: comes and goes with the owner reference */
+    /* Optional: a child for which `matters` returns false is neither adopted nor released. */
+    bool (*matters)(const struct val *child);
+    /* Optional: `fits` is a test that a child has to pass in addition to the owner's selector. */
+    bool (*fits)(const struct val *owner, const struct val *child);
+    const char *finalizer; /* optional: added to a child at adoption, and removed at release */
     /* Optional: the objects that name the owner, if the caller needs only some of them. */
     const struct objects *known;
 };

@@ -40,19 +40,20 @@ struct scaling {
 struct size_proposal {
     int64_t replicas;
     struct val *current; /* a MetricValueStatus */
-    const char *error;   /* set: the others are void */
+    const char *error;   /* if it is set, the other fields mean nothing */
 };
 
 struct metric_result {
     struct size_proposal proposal;
     struct val *status; /* the element of status.currentMetrics */
     const char *title;  /* names the metric in conditions and events */
-    const char *topic;  /* names it in the summary of errors */
+    const char *topic;  /* names the metric in the summary of errors */
 };
 
 /* Add a request for the versions of the custom metrics API, if the autoscaler uses it. */
 void autoscaler_ask_versions(struct sync *s, const struct val *autoscaler);
-/* Add the one request for an element of spec.metrics, and later judge its answer. */
+/* autoscaler_ask adds the request that fetches one element of spec.metrics. In the next sync,
+ * autoscaler_judge turns its answer into a proposed size. */
 void autoscaler_ask(const struct scaling *pass, const struct val *metric);
 struct metric_result autoscaler_judge(const struct scaling *pass, const struct val *metric,
                                       const struct action *answer);
@@ -68,7 +69,8 @@ int64_t autoscaler_round_up(double replicas);
 
 /* Apply stabilization, policies and bounds, and set the conditions that explain the result. */
 int64_t autoscaler_limit(const struct scaling *pass, int64_t proposed);
-/* Append a sample, and forget those that no window reaches. */
+/* Append a sample, and forget those that are older than any stabilization window or policy
+ * period. */
 void autoscaler_remember(const struct sync *s, struct size_history *history, int64_t replicas);
 void autoscaler_set_condition(const struct scaling *pass, const char *type, bool holds,
                               const char *reason, const char *fmt, ...) PRINTF_LIKE(5, 6);

@@ -44,8 +44,8 @@ struct val *workload_new_child(struct arena *a, const struct val *owner);
 /* Write a changed status with its observedGeneration, even if an earlier action fails. */
 void workload_report(struct sync *s, const struct kube_resource *resource,
                      const struct val *current, struct val *changed);
-/* The first such action that failed in the key's last round, or NULL.
- * A refusal because the namespace is being deleted does not count. */
+/* The first action with this method and resource that failed in the key's last round, or NULL. A
+ * refusal because the namespace is being deleted does not count. */
 const struct action *workload_last_failure(const struct sync *s, const char *method,
                                            const struct kube_resource *resource);
 /* The last round's read of an object, if the server returned the object or 404; else NULL. */

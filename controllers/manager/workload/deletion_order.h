@@ -10,12 +10,14 @@
 #include "base/dict.h"
 #include "controllers/frame/controller.h"
 
-/* Without a node, in an earlier phase, not ready, ready more recently, restarted more, newer. */
+/* Sort the pods so that these come first, in this order of precedence: those without a node, in an
+ * earlier phase, not ready, ready more recently, restarted more often, and newer. */
 void deletion_order_by_progress(const struct sync *s, struct objects pods);
 /* Add the active ones of `pods` to a count by node. The dict has an arena. */
 void deletion_order_count(struct dict *crowding, struct objects pods);
-/* As by progress, but a low deletion cost and a crowded node count before the times.
- * Times of one magnitude are ordered by UID, which spreads the deletions. */
+/* Like deletion_order_by_progress, but a low pod-deletion-cost and a node with many pods in
+ * `crowding` count before the times. Ages of the same order of magnitude count as equal, and then
+ * the UID decides, which spreads the deletions. */
 void deletion_order_of_replicas(const struct sync *s, struct objects pods,
                                 const struct dict *crowding);
 

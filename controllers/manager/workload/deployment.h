@@ -16,9 +16,9 @@
 
 struct rollout_set {
     const struct val *current; /* for a set that this sync creates, the same as `draft` */
-    struct val *draft;         /* NULL until rollout_draft */
-    struct val *messages;      /* of its scaling events */
-    int64_t replicas;          /* as planned */
+    struct val *draft;         /* the writable copy; NULL until rollout_draft makes it */
+    struct val *messages;      /* the texts of the scaling Events for this set */
+    int64_t replicas;          /* the size that this sync plans for the set */
 };
 
 struct rollout {
@@ -42,7 +42,8 @@ struct rollout {
 struct val *rollout_draft(const struct rollout *r, struct rollout_set *set);
 /* The sum of the planned sizes. */
 int64_t rollout_planned(const struct rollout *r);
-/* Plan a size, and record in the set for which size of the Deployment. */
+/* Plan a new size for the set, and note the Deployment's desired and maximum replicas in the set's
+ * annotations. */
 void rollout_resize(const struct rollout *r, struct rollout_set *set, int64_t replicas);
 /* The largest size that the strategy allows the target now. */
 int64_t rollout_target_size(const struct rollout *r);
@@ -64,7 +65,8 @@ void rollout_set_progress(const struct rollout *r, const char *status, const cha
 void rollout_note_pause(const struct rollout *r);
 /* Set the counts and the condition Available. */
 void rollout_count(const struct rollout *r);
-/* These two follow rollout_count. The second sets Progressing and ReplicaFailure. */
+/* Call these two after rollout_count. rollout_judge sets the conditions Progressing and
+ * ReplicaFailure. */
 bool rollout_is_complete(const struct rollout *r);
 void rollout_judge(const struct rollout *r);
 

@@ -25,8 +25,9 @@
 enum job_outcome { JOB_OPEN, JOB_SUCCEEDS, JOB_FAILS };
 
 struct job_state {
-    struct dict streaks; /* records of job_delay.c, by the UID of a Job */
-    /* By the same: its pods, less the counted successes that a sync has seen since they changed. */
+    struct dict streaks; /* each Job's failures since its last success, by the Job's UID */
+    /* Each Job's pods, by the Job's UID. A succeeded pod is dropped once it is counted and a sync
+     * has seen its last change, so that later syncs need not read it. */
     struct object_index pods;
 };
 
@@ -34,9 +35,11 @@ struct job_run {
     struct sync *sync;
     const struct val *job;
     struct val *draft;
-    int64_t completions; /* negative: the pods share a work queue */
+    int64_t completions; /* negative if spec.completions is unset, as for a work queue */
     bool is_indexed, limits_each_index, is_suspended;
-    bool awaits_pod_end; /* a pod that is being deleted has not failed yet */
+    /* With `awaits_pod_end`, a terminating pod counts as failed, and is replaced, only once it has
+     * ended. */
+    bool awaits_pod_end;
     struct objects pods, active, terminating;
 
     /* From job_count. The numbers include the pods that the status does not count yet. */
@@ -56,7 +59,8 @@ struct job_run {
 const struct val *job_ending(const struct val *job);
 void job_set_condition(const struct job_run *run, const char *type, const char *status,
                        const char *reason, const char *message);
-/* Remove the finalizers, in one batch behind the earlier actions. */
+/* Remove the tracking finalizer from the pods. The requests are sent together, after the sync's
+ * earlier actions. */
 void job_untrack(struct sync *s, struct objects pods);
 
 /* --- job_count.c --- */
@@ -72,7 +76,8 @@ int64_t job_pod_all_failures(const struct val *pod);
 /* An entry of `predecessors`, or NULL. */
 const struct val *job_predecessor(const struct job_run *run, int64_t index);
 void job_count(struct job_run *run);
-/* Enter finished pods into the draft. Returns those that are then no longer tracked. */
+/* Add finished pods to uncountedTerminatedPods in the draft. Returns the pods whose finalizer can
+ * be removed afterwards. */
 struct objects job_record(const struct job_run *run);
 
 /* --- job_policy.c --- */
@@ -87,7 +92,8 @@ void job_decide(struct job_run *run);
 int64_t job_pod_end_us(const struct val *pod);
 /* The earliest time for a new pod after `n_failures`. */
 int64_t job_retry_us(int64_t last_failure_us, int64_t n_failures);
-/* The same for the Job's failures since its last success. Call it once in each sync. */
+/* Update the count of the Job's failures since its last success, and return the earliest time for a
+ * new pod. Call it once in each sync. */
 int64_t job_note_results(const struct job_run *run);
 
 /* --- job_pods.c --- */

@@ -12,7 +12,8 @@
 
 #define PODS_PER_SYNC_MAX 500 /* creations or deletions; the rest waits for the next sync */
 
-/* A pod that has not ended is one of these two. */
+/* A pod that has neither succeeded nor failed is terminating if it is being deleted, and active
+ * otherwise. */
 bool pods_is_active(const struct val *pod);
 bool pods_is_terminating(const struct val *pod);
 /* TIMESTAMP_ZERO when the pod is not ready or the time is unknown. */

@@ -17,7 +17,7 @@ struct revisions {
     const struct kube_resource *resource;
     const struct val *owner;
     struct objects all;     /* the lowest number first */
-    const char *latest;     /* the pod label for the owner's template */
+    const char *latest;     /* the REVISIONS_POD_LABEL for the owner's present template */
     struct dict up_to_date; /* the pod labels of all revisions with that template */
 };
 

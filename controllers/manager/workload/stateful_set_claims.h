@@ -13,12 +13,14 @@
 
 /* Give a new pod its volumes. They replace the template's volumes of the same names. */
 void stateful_claims_mount(struct arena *a, const struct val *set, struct val *pod);
-/* Whether a claim of a new pod is being deleted, or will be together with an earlier pod. */
+/* Whether a claim that a new pod needs is being deleted, or will be deleted because an earlier pod
+ * of that name owns it. */
 bool stateful_claims_are_leaving(struct sync *s, const struct val *set, const struct val *pod);
 /* Create the pod's missing claims. Returns the first of these actions, or NULL. */
 struct action *stateful_claims_create(struct sync *s, const struct val *set, const struct val *pod);
-/* Give the pod's claims the owner that the retention policy asks for. Returns NULL, or the action
- * that the pod's deletion needs. No other action depends on these. */
+/* Give the pod's claims the owner that the retention policy asks for. Returns the action that has
+ * to succeed before the pod is deleted, or NULL if nothing changes. No other action depends on
+ * these. */
 const struct action *stateful_claims_set_owner(struct sync *s, const struct val *set,
                                                const struct val *pod, bool is_scaled_away);
 

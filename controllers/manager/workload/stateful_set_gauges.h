@@ -9,15 +9,15 @@
 
 #include "controllers/frame/controller.h"
 
-#define STATEFUL_GAUGED_SETS_MAX 10000u /* further ones have no series */
+#define STATEFUL_GAUGED_SETS_MAX 10000u /* further StatefulSets get no gauges */
 
 struct stateful_gauges {
     struct metrics *metrics; /* NULL: nothing is measured */
-    struct dict series;      /* the set of their labels */
+    struct dict series;      /* the label sets of the published gauges */
 };
 
 void stateful_gauges_init(void *gauges, const struct controller_settings *settings);
-/* The series end, because the next leader publishes its own. */
+/* Remove all series, because the next leader publishes its own. */
 void stateful_gauges_deinit(void *gauges);
 void stateful_gauges_set(struct sync *s, const struct val *set, int64_t n_unavailable,
                          int64_t n_allowed);

@@ -12,23 +12,23 @@
 #include "controllers/manager/workload/common.h"
 
 struct stranded {
-    struct objects counted; /* the other pods */
+    struct objects counted; /* the active pods that still count as replicas */
     /* Private. */
-    struct objects unreplaced; /* no other pod's annotation names them */
-    int64_t n_ordinary;        /* pods that the set would create in any case */
+    struct objects unreplaced; /* stranded pods that have no replacement yet */
+    int64_t n_ordinary;        /* pods that the set lacks even if the stranded ones count */
 };
 
 struct stranded stranded_set_apart(struct sync *s, const struct val *set, struct objects active);
 /* What to create in place of `pod`: a replacement for a stranded one, or else `pod` itself. */
 struct val *stranded_next_pod(struct sync *s, const struct val *set, struct stranded *stranded,
                               struct val *pod);
-/* For a set without a surplus: a replacement whose original is back becomes an ordinary pod, which
- * may preempt. */
+/* Turn each replacement whose original's node is back into an ordinary pod, which may preempt
+ * others. Call it only for a set that has no surplus of pods. */
 void stranded_settle(struct sync *s, struct objects counted);
-/* Whether it replaces a pod that is ready again. It then goes before any other. */
+/* Whether the pod replaces one that is ready again. Such a pod is the first to be deleted. */
 bool stranded_is_spare(const struct sync *s, const struct val *pod);
 
-/* For controllers whose keys are sets. */
+/* The `changed` functions for Nodes and Deployments, in a controller whose keys are ReplicaSets. */
 controller_changed_fn stranded_on_node;
 controller_changed_fn stranded_on_deployment;
 

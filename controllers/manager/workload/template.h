@@ -13,11 +13,13 @@
 
 #define TEMPLATE_HASH_LABEL "pod-template-hash"
 
-/* spec.template without later defaults, which a server of an earlier release does not show. */
+/* Returns spec.template without the defaults that newer releases add, so that it is the same
+ * whether an older or a newer API server has served it. */
 const struct val *template_of_workload(struct arena *a, const struct val *workload);
 /* The hash of that template and status.collisionCount. */
 const char *template_hash(struct arena *a, const struct val *workload);
-/* Change that hash, because the name made from it is taken. */
+/* Raise status.collisionCount, which changes the hash. Call it when the name made from the hash is
+ * taken. */
 void template_count_collision(struct arena *a, struct val *workload);
 /* Whether two cached workloads have the same spec.template.
  * TEMPLATE_HASH_LABEL, later defaults and the notation of quantities do not count. */
