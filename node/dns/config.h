@@ -10,8 +10,11 @@
 
 #include "node/dns/corefile.h"
 
-#define DNS_SITES_MAX 4096u    /* zones times addresses; over: an error */
-#define DNS_PROBES_SEEN_MAX 2u /* over: the block forwards to itself */
+/* A Corefile with more pairs of a zone and a listening address than this is refused. */
+#define DNS_SITES_MAX 4096u
+/* If a block receives the probe query of its plugin `loop` more often than this, it is forwarding
+ * to itself. */
+#define DNS_PROBES_SEEN_MAX 2u
 
 struct task;
 
@@ -21,13 +24,15 @@ struct dns_block {
     struct dns_block *next;
     const char **zones;
     struct dns_link *chain;
-    struct val *addresses;            /* of `bind`: a list of strings */
-    const char *http[DNS_HTTP_KINDS]; /* "host:port", or NULL */
-    const struct dns_view *view;      /* of `kubernetes`, or NULL */
-    const char *cluster_zone;         /* of `kubernetes` with verified pods, or NULL */
-    const char *loop_probe;           /* of `loop`: the name to ask for, or NULL */
+    struct val *addresses;            /* the arguments of `bind`, as a list of strings */
+    const char *http[DNS_HTTP_KINDS]; /* where each HTTP endpoint listens: "host:port", or NULL */
+    const struct dns_view *view;      /* the objects that the plugin `kubernetes` serves, or NULL */
+    /* The primary zone of the plugin `kubernetes` if it has `pods verified`, which `autopath`
+     * needs. Otherwise it is NULL. */
+    const char *cluster_zone;
+    const char *loop_probe; /* the random name that the plugin `loop` asks for, or NULL */
     unsigned n_probes_seen;
-    uint16_t udp_bytes_max; /* of `bufsize`, or 0 */
+    uint16_t udp_bytes_max; /* the limit that the plugin `bufsize` sets, or 0 */
     bool logs_errors, takes_any_class;
 };
 
@@ -36,7 +41,7 @@ struct dns_site {
     struct dns_site *next;
     const char *zone;
     const char *listener;    /* "host:port" or ":port" */
-    struct dns_peer address; /* an IP of length 0 stands for all */
+    struct dns_peer address; /* an IP of length 0 stands for all of the host's addresses */
     struct dns_block *block;
     struct dns_site_metrics *metrics; /* made at the first query */
 };
@@ -47,8 +52,8 @@ struct dns_config {
     size_t n_refs;
     struct dns_block *blocks;
     struct dns_site *sites;
-    uint64_t hash;      /* corefile_hash */
-    uint64_t reload_ms; /* 0: never */
+    uint64_t hash;      /* corefile_hash of the loaded file */
+    uint64_t reload_ms; /* how often the file is checked for changes; 0: never */
     uint64_t lameduck_ms, startup_ms;
 };
 
@@ -63,24 +68,25 @@ struct dns_call {
      * `needs_task`, there is no answer, and the caller asks again from a task. */
     struct task *task;
     bool needs_task;
-    bool overloaded; /* no task can be had: refuse instead */
+    bool overloaded; /* too many queries are waiting, so one that needs a task is refused */
     /* Private. */
     struct dns_site *site;
-    const char *plugin;    /* that was asked last */
+    const char *plugin;    /* the name of the plugin that was asked last */
     const char *tls_error; /* why the last exchange refused a certificate, or NULL */
     unsigned n_lookups;
     size_t question_bytes;
 };
 
-/* `port` is for blocks that name none. Returns one reference, or NULL. */
+/* Load a Corefile. `port` is used for server blocks that name none. Returns the configuration with
+ * one reference, or NULL after an error. */
 struct dns_config *dns_config_load(struct dns_host *host, const char *path, const char *text,
                                    uint16_t port, struct err_ctx *ec);
 struct dns_config *dns_config_ref(struct dns_config *config);
 void dns_config_unref(struct dns_config **config);
-/* Whether each cluster has been listed. */
+/* Whether each `kubernetes` plugin has received its first lists from the API server. */
 bool dns_config_is_ready(const struct dns_config *config);
 
-/* The answer, in the call's arena. It is empty when none is due. */
+/* Returns the answer to a question, in the call's arena. It is empty if no answer is to be sent. */
 struct slice dns_answer(struct dns_call *call, struct slice question);
 
 #endif

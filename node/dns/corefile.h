@@ -10,8 +10,10 @@
 
 #include "node/dns/host.h"
 
-#define COREFILE_DEPTH_MAX 16u     /* of blocks and imports; over: an error */
-#define COREFILE_WORDS_MAX 200000u /* with everything imported; over: an error */
+/* Blocks and imports that are nested deeper than this are an error. */
+#define COREFILE_DEPTH_MAX 16u
+/* A Corefile with more words than this, including its imports, is an error. */
+#define COREFILE_WORDS_MAX 200000u
 
 struct directive {
     const char *file;

@@ -20,13 +20,14 @@ struct dns_server_config {
     struct logger *log;
     struct metrics *metrics;
     const char *corefile_path;
-    const char *corefile_text; /* in place of the path */
-    uint16_t port;             /* of blocks that name none; 0: 53 */
-    /* Confines corefile_text (custom.h); may be NULL. */
+    const char *corefile_text; /* the Corefile itself, used in place of corefile_path */
+    uint16_t port;             /* for server blocks that name no port; 0: 53 */
+    /* Limits the files and plugins that corefile_text may use (custom.h). It may be NULL. */
     const struct dns_custom *custom;
     /* For `kubernetes` without `kubeconfig` or `endpoint`. NULL: the pod's service account. */
     struct kube_client *client;
-    void (*found_loop)(void *arg); /* the plugin `loop` has logged one; may be NULL */
+    /* Optional: called after the plugin `loop` has logged a forwarding loop. */
+    void (*found_loop)(void *arg);
     void *arg;
 };
 
@@ -37,11 +38,12 @@ MUST_CHECK enum err dns_server_start(struct task *task, const struct dns_server_
                                      struct dns_server **out, struct err_ctx *ec);
 /* Load the Corefile again, soon. */
 void dns_server_reload(struct dns_server *server);
-/* The same with another corefile_text and `custom`, which are then borrowed in place of the former
+/* Load another `corefile_text` with its `custom`, which are then borrowed in place of the former
  * ones. If they cannot be loaded, nothing changes. It does not suspend. */
 MUST_CHECK enum err dns_server_replace(struct dns_server *server, const char *corefile_text,
                                        const struct dns_custom *custom, struct err_ctx *ec);
-/* Serves on for the Corefile's `lameduck` first. Accepts NULL. */
+/* Stop the server, after it has gone on serving for the Corefile's `lameduck` time. Accepts
+ * NULL. */
 void dns_server_stop(struct task *task, struct dns_server **server);
 
 #endif

@@ -14,9 +14,11 @@
 #include "node/dns/dns.h"
 #include "node/dns/plugin.h"
 
-#define DNS_WAITING_MAX 2048u        /* UDP questions that wait for an upstream; over: REFUSED */
-#define DNS_CONNECTIONS_MAX 1024u    /* over: a new one is closed at once */
-#define DNS_QUESTION_BYTES_MAX 2048u /* over UDP; a longer one is cut, and so malformed */
+/* The most UDP questions that wait for an upstream server. Further ones get REFUSED. */
+#define DNS_WAITING_MAX 2048u
+#define DNS_CONNECTIONS_MAX 1024u /* further TCP connections are closed at once */
+/* A longer UDP question is cut off, and so counts as malformed. */
+#define DNS_QUESTION_BYTES_MAX 2048u
 #define DNS_SCRATCH_BYTES 4096u
 
 union dns_socket_address {
@@ -31,8 +33,8 @@ struct dns_listener {
     int udp, tcp; /* -1 once closed */
     uv_poll_t udp_poll, tcp_poll;
     struct loop_timer accept_pause;
-    size_t n_refs; /* of the two polls and of tasks */
-    char name[];   /* as in struct dns_site */
+    size_t n_refs; /* references held by the two polls and by tasks */
+    char name[];   /* "host:port" or ":port" */
 };
 
 struct dns_server {
@@ -40,13 +42,14 @@ struct dns_server {
     struct loop *loop;
     struct dns_host host;
     struct dns_config *config;
-    struct dict listeners, http_ports;             /* by address */
-    struct dict clusters, files;                   /* of outside.c */
-    struct dict sleepers;                          /* tasks that wait for a socket */
-    struct arena *scratch;                         /* of one batch of UDP questions */
-    size_t n_waiting, n_connections, n_background; /* tasks */
+    struct dict listeners, http_ports; /* by address */
+    struct dict clusters, files;       /* the clusters and files that outside.c watches */
+    struct dict sleepers;              /* tasks that wait for a socket */
+    struct arena *scratch;             /* memory for one batch of UDP questions */
+    /* Running tasks: for UDP questions, for TCP connections, and for background work. */
+    size_t n_waiting, n_connections, n_background;
     struct task *keeper;
-    bool draining; /* lameduck */
+    bool draining; /* it is serving out its lameduck time, and reports itself as not ready */
     bool stopping, keeper_called;
 };
 
@@ -55,7 +58,8 @@ struct dns_server {
 /* Open what the configuration needs and is not open yet. */
 MUST_CHECK enum err dns_ports_open(struct dns_server *server, const struct dns_config *config,
                                    struct err_ctx *ec);
-/* Close what the server's configuration does not need, or without one everything. */
+/* Close the sockets that the server's configuration does not need, or all of them if it has no
+ * configuration. */
 void dns_ports_prune(struct task *task, struct dns_server *server);
 /* Start reading from all listeners. */
 void dns_ports_serve(struct dns_server *server);
@@ -79,12 +83,12 @@ struct dns_socket {
 
 union dns_socket_address dns_address_of_peer(const struct dns_peer *peer);
 struct dns_peer dns_peer_of_address(const union dns_socket_address *address);
-/* A message over TCP, behind its length. */
+/* Read or write one DNS message over TCP, with its two-byte length prefix. */
 bool dns_stream_read(const struct dns_socket *s, struct arena *a, struct slice *out);
 bool dns_stream_write(const struct dns_socket *s, struct arena *a, struct slice message);
 /* Make every wait fail. The server is stopping. */
 void dns_sockets_interrupt(struct dns_server *server);
-/* For struct dns_host. */
+/* The real implementation of dns_host.exchange. */
 struct dns_message *dns_exchange(struct dns_host *host, const struct dns_query *query,
                                  const struct dns_peer *peer, bool tcp, uint64_t timeout_ms);
 

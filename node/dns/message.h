@@ -13,7 +13,7 @@
 #include "node/dns/name.h"
 
 #define DNS_HEADER_BYTES 12u
-#define DNS_UDP_BYTES 512u /* without EDNS */
+#define DNS_UDP_BYTES 512u /* the largest UDP message without EDNS */
 #define DNS_MESSAGE_BYTES_MAX 65535u
 
 enum {
@@ -76,12 +76,12 @@ struct dns_edns {
     bool present, dnssec;
     uint8_t version;
     uint16_t udp_bytes;
-    struct slice options; /* well formed */
+    struct slice options; /* the data of the OPT record, checked to be well formed */
 };
 
 struct dns_message {
     uint16_t id, flags, code;
-    const char *name; /* of the question; NULL without one */
+    const char *name; /* the name in the question; NULL if there is no question */
     uint16_t type, class;
     struct dns_records sections[DNS_SECTIONS]; /* without the OPT record */
     struct dns_edns edns;
@@ -109,7 +109,8 @@ bool dns_message_read(struct arena *a, struct slice wire, struct dns_message *ou
 /* Returns the length. `limit` is DNS_UDP_BYTES at least. Records that do not fit are left out,
  * and DNS_TC is set. */
 size_t dns_message_write(const struct dns_message *message, uint8_t *out, size_t limit);
-/* The same into an arena. Uses little stack, because every waiting query keeps its own. */
+/* Like dns_message_write, but into an arena. It uses little stack, because every waiting query
+ * keeps a stack of its own. */
 struct slice dns_message_encode(struct arena *a, const struct dns_message *message, size_t limit);
 
 /* --- record.c --- */
@@ -123,7 +124,8 @@ struct dns_records *dns_records_at(struct dict *names, const char *name);
 /* An A or AAAA record. */
 struct dns_record dns_address_record(struct arena *a, const char *name, uint32_t ttl,
                                      const struct ip *ip);
-/* Append a record of class IN with `target` behind its data, unless the target is no name. */
+/* Append a record of class IN whose data is record.data followed by the name `target`. It does
+ * nothing if `target` is not a valid name. */
 void dns_add_pointer(struct arena *a, struct dns_records *to, struct dns_record record,
                      const char *target);
 /* The first name in the data, in lower case; NULL for a type without one. */
@@ -132,7 +134,7 @@ const char *dns_target(struct arena *a, const struct dns_record *record);
 enum dns_words { DNS_TYPE_WORDS, DNS_CLASS_WORDS, DNS_CODE_WORDS };
 /* "AAAA", "IN" or "NXDOMAIN"; "other" for a number without a word. */
 const char *dns_word_of(enum dns_words words, unsigned number);
-/* The number of a word in either case, or -1. */
+/* The number for a word such as "AAAA", in upper or lower case; -1 for an unknown word. */
 int dns_number_of(enum dns_words words, const char *word);
 
 #endif

@@ -13,15 +13,18 @@
 #include "api/kube/object/regex.h"
 #include "node/dns/config.h"
 
-#define DNS_LOOKUPS_MAX 8u  /* of aliases for one question; over: the chain ends there */
-#define DNS_LINKS_MAX 1000u /* of one block, as each takes stack; over: an error */
+/* The most aliases (CNAMEs) that are followed for one question. A longer chain ends there. */
+#define DNS_LOOKUPS_MAX 8u
+/* A server block with more plugins than this is an error, because each plugin in the chain takes
+ * stack space. */
+#define DNS_LINKS_MAX 1000u
 
 struct dns_query {
     struct dns_call *call;
     struct arena *arena;
     struct dns_host *host;
     struct dns_message request;
-    const char *name; /* the request's, in lower case */
+    const char *name; /* the name in the request, in lower case */
 };
 
 struct dns_setup {
@@ -29,9 +32,9 @@ struct dns_setup {
     struct dns_host *host;
     struct dns_config *config;
     struct dns_block *block;
-    const char *root; /* of relative paths; may be NULL */
+    const char *root; /* the directory for relative paths; may be NULL */
     size_t n_sites, n_links;
-    const char *error; /* the first one */
+    const char *error; /* the first error, or NULL */
 };
 
 struct dns_link {
@@ -44,7 +47,8 @@ struct dns_plugin {
     const char *name;
     /* Returns the state of one directive. It may be incomplete after dns_setup_fail. */
     void *(*setup)(struct dns_setup *s, const struct directive *d);
-    /* Always returns a reply. NULL for a directive that only changes settings. */
+    /* Answers a query, and never returns NULL. The pointer is NULL for a directive that only
+     * changes settings. */
     struct dns_message *(*serve)(const struct dns_link *link, const struct dns_query *q);
     void (*release)(void *state); /* may be NULL */
 };
@@ -62,16 +66,16 @@ extern const struct dns_plugin dns_root_plugin, dns_bind_plugin, dns_bufsize_plu
 struct dns_message *dns_reply(const struct dns_query *q, uint16_t code, uint16_t flags);
 /* SERVFAIL, which the plugin `errors` logs with its reason. */
 struct dns_message *dns_failure(const struct dns_query *q, const char *reason);
-/* The reply of the plugins behind this one. */
+/* Pass the query to the plugins after `link` in the chain, and return their reply. */
 struct dns_message *dns_next(const struct dns_link *link, const struct dns_query *q);
-/* The same query for another valid name in lower case. */
+/* Returns a copy of the query that asks for `name`, which has to be valid and in lower case. */
 struct dns_query dns_query_for(const struct dns_query *q, const char *name);
 /* Ask the whole server for an alias's target, and append what it answers. Returns that reply. */
 struct dns_message *dns_lookup(const struct dns_query *q, const char *target,
                                struct dns_message *reply);
 /* A number below `n`, for spreading load. It is not secret. */
 size_t dns_random(struct dns_host *host, size_t n);
-/* "host:port". */
+/* Format the peer as "host:port". */
 const char *dns_peer_text(struct arena *a, const struct dns_peer *peer);
 
 /* --- site_metrics.c --- */
@@ -92,15 +96,18 @@ uint32_t dns_setup_number(struct dns_setup *s, const struct directive *d, size_t
                           uint32_t fallback);
 uint64_t dns_setup_duration_ms(struct dns_setup *s, const struct directive *d, size_t i,
                                uint64_t fallback_ms);
-/* Word `i` as a type, a class or a code. */
+/* Parse word `i` of the directive as a record type, a class or a response code. */
 uint16_t dns_setup_word(struct dns_setup *s, const struct directive *d, size_t i,
                         enum dns_words words);
-/* The zones that words name; a range stands for its reverse zones. Without words, the block's. */
+/* Returns the zones that `words` name, where a CIDR stands for its reverse zones. Without words it
+ * returns the zones of the server block. */
 const char **dns_setup_zones(struct dns_setup *s, const struct directive *d,
                              const char *const *words);
-/* The zones from word `i` on, or the root. */
+/* Returns the zones that the directive names from word `i` on, or the root zone if it names
+ * none. */
 const char **dns_setup_zones_or_all(struct dns_setup *s, const struct directive *d, size_t i);
-#define DNS_PATTERN_STEPS_MAX 100000 /* of one search; over: no match */
+/* A search with a regular expression that takes more steps than this counts as no match. */
+#define DNS_PATTERN_STEPS_MAX 100000
 /* A regular expression with groups; NULL after dns_setup_fail. */
 const struct kube_regex *dns_setup_pattern(struct dns_setup *s, const struct directive *d,
                                            const char *text);

@@ -40,7 +40,7 @@ struct kubelet {
     struct rpc_server *pods_api; /* NULL if its socket cannot be made */
 
     struct task_lock *locks;       /* the queue of task_lock_acquire */
-    struct node_problem *problems; /* all that were started */
+    struct node_problem *problems; /* the list of all node_problems that were started */
 };
 
 /* The caller zeroes `k` and sets the borrowed fields. `a` lives as long as the kubelet.
@@ -52,7 +52,7 @@ MUST_CHECK const char *kubelet_start(struct kubelet *k, struct task *task, struc
 void kubelet_stop(struct kubelet *k);
 /* After kubelet_stop: close the sockets, whose clients could start further tasks. */
 void kubelet_close(struct kubelet *k, struct task *task);
-/* After every task has returned, and while the loop runs. */
+/* Call it after every task has returned, and while the loop still runs. */
 void kubelet_deinit(struct kubelet *k);
 
 /* Wall-clock time. */

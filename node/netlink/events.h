@@ -10,14 +10,18 @@
 
 #include "node/netlink/netlink.h"
 
-#define NETLINK_BURST_MS 50u /* from the first event of a burst to the call */
-#define NETLINK_REST_MS 500u /* between two calls, which bounds a fight with another program */
+/* An alarm rings this long after the first event, so that a burst causes one call. */
+#define NETLINK_BURST_MS 50u
+/* The least time between two calls of an alarm. It bounds the work if another program keeps undoing
+ * our changes. */
+#define NETLINK_REST_MS 500u
 
 struct netlink_events_config {
     int bus;
     unsigned groups;
     netlink_message_fn *each;
-    /* The queue is empty. `lost`: it has overflowed, so anything may have changed. */
+    /* Called when all queued messages have been read. `lost` means that the queue has overflowed,
+     * so anything may have changed. */
     void (*drained)(bool lost, void *arg);
     void *arg;
 };
@@ -27,7 +31,7 @@ struct netlink_events; /* opaque */
 MUST_CHECK enum err netlink_events_open(struct loop *loop,
                                         const struct netlink_events_config *config,
                                         struct netlink_events **out, struct err_ctx *ec);
-/* While the loop runs. Accepts NULL. */
+/* Call it while the loop still runs. Accepts NULL. */
 void netlink_events_close(struct netlink_events **events);
 /* Read now what has arrived. */
 void netlink_events_drain(struct netlink_events *events);
@@ -42,7 +46,7 @@ struct netlink_alarm {
     bool is_set;
 };
 
-/* Have it ring once, soon. */
+/* Have the alarm call `ring` once, soon. */
 void netlink_alarm_set(struct netlink_alarm *alarm);
 void netlink_alarm_clear(struct netlink_alarm *alarm);
 

@@ -17,7 +17,7 @@
 
 struct netlink {
     struct mnl_socket *socket; /* owned; NULL if it could not be opened, and then each call fails */
-    struct task *task;         /* yields between the parts of a listing; may be NULL */
+    struct task *task;         /* if it is set, a listing yields between its parts */
     int error;                 /* the errno of the last failure */
     char reason[160];          /* its text, with the kernel's extended ack */
     bool was_interrupted;      /* the kernel said that the last listing changed meanwhile */
@@ -35,7 +35,8 @@ typedef void netlink_message_fn(const struct nlmsghdr *message, void *arg);
 struct netlink netlink_open(int bus, unsigned groups);
 void netlink_close(struct netlink *link);
 
-/* Begin a request. Returns its second header, which has `header_bytes`. */
+/* Begin a request. Returns the zeroed header that follows the nlmsghdr, such as an rtmsg, whose
+ * size is `header_bytes`. */
 void *netlink_begin(union netlink_request *request, unsigned type, unsigned flags,
                     size_t header_bytes);
 void netlink_begin_netfilter(union netlink_request *request, unsigned subsystem, unsigned command,
@@ -56,7 +57,8 @@ const struct nlattr *netlink_field(const struct nlmsghdr *message, size_t header
                                    uint16_t type);
 const struct nlattr *netlink_netfilter_field(const struct nlmsghdr *message, uint16_t type);
 const struct nlattr *netlink_nested(const struct nlattr *parent, uint16_t type);
-/* These give 0, "" or an address of length 0 for NULL, and for a value of another size. */
+/* Read an attribute's value. If `field` is NULL or has the wrong size, these return 0, "" or an
+ * address of length 0. */
 uint32_t netlink_u32(const struct nlattr *field);
 const char *netlink_text(const struct nlattr *field);
 struct ip netlink_ip(const struct nlattr *field);

@@ -14,8 +14,8 @@
 
 #include "node/netlink/events.h"
 
-#define NFT_TIMEOUT_MS 300000u            /* of one transaction; over: nft is killed */
-#define NFT_USUAL_PROGRAM "/usr/sbin/nft" /* for a PATH without that folder */
+#define NFT_TIMEOUT_MS 300000u            /* nft is killed if a transaction takes longer */
+#define NFT_USUAL_PROGRAM "/usr/sbin/nft" /* used if nft is not found in PATH */
 
 /* Run a script, wholly or not at all. ERR_INVALID: nft refused it, and says why. */
 MUST_CHECK enum err nft_run(struct task *task, struct slice script, struct err_ctx *ec);
@@ -33,12 +33,13 @@ struct nft_listener {
     struct nft_watch *watch;
     const char *table;
     struct netlink_alarm alarm;
-    unsigned n_seen; /* transactions on its table since its own script began */
-    bool touched;    /* by the transaction whose announcements are being read */
+    unsigned n_seen; /* transactions on its table since it began to write its own script */
+    bool touched;    /* the transaction whose announcements are being read affects its table */
     bool is_writing, has_changed;
 };
 
-#define NFT_HOST_TABLES NULL /* all whose names do not begin with "pintle-" */
+/* Pass this as `table` to listen to all tables whose names do not begin with "pintle-". */
+#define NFT_HOST_TABLES NULL
 
 /* Call `changed` once for each burst of foreign transactions on `table`, in any family, and at most
  * twice a second. It must not suspend. `table` is borrowed until nft_listener_stop. */
@@ -46,9 +47,10 @@ void nft_listener_start(struct nft_listener *listener, struct nft_watch *watch, 
                         void (*changed)(void *arg), void *arg);
 /* Accepts a zeroed one. */
 void nft_listener_stop(struct nft_listener *listener);
-/* Whether there may have been such a transaction since the last call. */
+/* Whether another program may have changed the listener's table since the last call. */
 bool nft_listener_take_change(struct nft_listener *listener);
-/* As nft_run, for a script that changes the listener's table and so is no news to it. */
+/* Like nft_run, for a script that changes the listener's table. That transaction is not reported to
+ * the listener as a change. */
 MUST_CHECK enum err nft_listener_write(struct nft_listener *listener, struct task *task,
                                        struct slice script, struct err_ctx *ec);
 
@@ -60,8 +62,8 @@ struct nft_table {
 
 /* Whether the kernel's table has this content, as far as announcements tell. */
 bool nft_table_holds(struct nft_table *table, const char *content);
-/* Unless it has, replace the table in one transaction. `content` is what nft takes between a
- * table's braces, or "" to remove it. */
+/* Replace the table in one transaction, unless it has this content already. `content` is what nft
+ * takes between a table's braces, or "" to remove the table. */
 MUST_CHECK enum err nft_table_write(struct nft_table *table, struct task *task, const char *content,
                                     struct err_ctx *ec);
 /* Remove such a table without a watch, if it exists. */

@@ -30,8 +30,8 @@ struct net_link {
 struct net_address {
     struct net_address *next;
     unsigned link;
-    char label[IF_NAMESIZE]; /* of an IPv4 address, such as eth0:1; else "" */
-    struct cidr subnet;      /* with the address itself */
+    char label[IF_NAMESIZE]; /* the label of an IPv4 address, such as eth0:1; else "" */
+    struct cidr subnet;      /* the address itself, with its prefix length */
     uint8_t flags;           /* IFA_F_* */
     uint8_t scope;           /* RT_SCOPE_* */
 };
@@ -41,8 +41,8 @@ struct net_route {
     struct net_route *next;
     struct cidr target;
     struct ip gateway; /* of length 0 if there is none */
-    unsigned link;     /* 0 in a change: the kernel finds it */
-    uint32_t metric;   /* 0 in a change: the default, or any */
+    unsigned link;     /* the interface index; with 0 in a request, the kernel chooses */
+    uint32_t metric;   /* in a request, 0 adds with the default metric and deletes any */
     uint8_t protocol;  /* RTPROT_*: the program that added the route */
     bool is_unicast;   /* it is no blackhole or the like */
     bool is_onlink;    /* the gateway is a neighbor on the link, whatever its address */
@@ -81,7 +81,8 @@ MUST_CHECK bool routing_routes(struct netlink *nl, struct arena *a, uint8_t fami
 /* The link of a family's best default route; 0 if there is none, or after a failure.
  * A VPN's 0.0.0.0/1 does not count, nor does an unreachable route. */
 unsigned routing_default_link(uint8_t family);
-/* The entries of both kinds. */
+/* List a link's permanent entries, from both the ARP or NDP table and the VXLAN forwarding
+ * table. */
 MUST_CHECK bool routing_neighbors(struct netlink *nl, struct arena *a, unsigned link,
                                   struct net_neighbor **out);
 /* The error is ENODEV if there is none of that name. */
@@ -89,7 +90,7 @@ MUST_CHECK bool routing_find_link(struct netlink *nl, const char *name, struct n
 /* The link by which the host would send to an address. */
 MUST_CHECK bool routing_link_towards(struct netlink *nl, const struct ip *ip, unsigned *out);
 
-/* The link is down at first, and learns no forwarding entries. */
+/* Create a VXLAN link. It is down at first, and does not learn forwarding entries from packets. */
 MUST_CHECK bool routing_add_vxlan(struct netlink *nl, const struct net_vxlan *vxlan);
 MUST_CHECK bool routing_raise_link(struct netlink *nl, unsigned link, unsigned mtu);
 /* "Put" adds an entry or replaces it. To delete an absent one is no failure.

@@ -17,8 +17,10 @@
 struct netpol_query {
     const char *namespace;
     const struct val *namespace_selector, *pod_selector;
-    bool local;                  /* only those of this node */
-    const char *port, *protocol; /* with a port's name, the elements are "address . port" */
+    bool local; /* only the pods of this node */
+    /* If `port` names a container port, the set's elements are "address . port" instead of
+     * addresses. */
+    const char *port, *protocol;
 };
 
 /* The set of a query. All rules with an equal query share it. */
@@ -26,7 +28,7 @@ struct netpol_group {
     struct arena *arena; /* owned; the group lives in it */
     struct netpol_query query;
     const char *key, *name;
-    bool used; /* by the latest plan */
+    bool used; /* the latest plan refers to this set */
 };
 
 /* The canonical text of an address, or NULL if it is not of that family. */
@@ -54,16 +56,18 @@ const char *netpol_blocks_set(struct arena *a, const struct svc_family *family,
 const char *netpol_protocol(const struct val *port);
 bool netpol_query_matches(const struct netpol_model *m, const struct netpol_query *query,
                           const char *namespace, const struct val *labels);
-/* The name of the query's set, which outlasts the next sweep. The query is copied. `shares` is a dict
- * in `a` that counts for each namespace during one plan. NULL: `namespace` has used its share. */
+/* Returns the name of the nftables set for the query, and marks it as used so that the next sweep
+ * keeps it. The query is copied. `shares` is a dict in `a` that counts each namespace's sets during
+ * one plan. Returns NULL if `namespace` has NETPOL_GROUPS_MAX of them already. */
 const char *netpol_group_use(struct netpol_model *m, struct arena *a, struct dict *shares,
                              const char *namespace, const struct netpol_query *query);
 /* Drop the groups that were not used since the last sweep. */
 void netpol_groups_sweep(struct netpol_model *m, struct arena *a);
 void netpol_pod_mark(struct netpol_model *m, const struct val *pod, bool local);
-/* Mark the pods that match, of this node and of the others. */
+/* Mark the pods that match the query, on this node and on others, so that their elements in the
+ * sets are updated. */
 void netpol_pods_mark(struct netpol_model *m, struct arena *a, const struct netpol_query *query);
-/* Claim the elements of the pod with a key of `marked`. */
+/* Update one pod's elements in all sets. `key` is its key in netpol_model.marked. */
 void netpol_pod_update(struct netpol_model *m, struct arena *a, const char *key);
 
 /* --- plan.c --- */
@@ -71,7 +75,7 @@ void netpol_pod_update(struct netpol_model *m, struct arena *a, const char *key)
 /* The policies that select a pod, by name. */
 struct objects netpol_policies_of(const struct netpol_model *m, struct arena *a,
                                   const struct val *pod);
-/* Claim all chains, and the maps that lead to them. */
+/* Put all chains, and the maps that lead to them, into the model's ruleset. */
 void netpol_plan(struct netpol_model *m, struct arena *a);
 
 #endif

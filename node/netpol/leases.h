@@ -17,13 +17,15 @@
 #include "api/kube/object/val.h"
 #include "base/dict.h"
 
-/* A node that stays Ready is cut off for 55 s at most, and its watches need up to 35 s more. */
+/* The longest time that a lease rests. By then every Ready node has seen the change: it is cut off
+ * for 55 s at most, and its watches need up to 35 s more. */
 #define ADDRESS_REST_MS 120000u
 
 struct address_lease {
     const char *address, *uid;
     bool is_resting;
-    /* Since when it rests: by the clock, in the API, and in this node's own rules. */
+    /* The `now_ms`, `ticket` and `revision` of address_facts at the moment when the lease began to
+     * rest. */
     uint64_t since_ms, ticket;
     int64_t revision;
 };
@@ -36,27 +38,33 @@ struct address_leases {
 struct address_claim {
     const struct address_claim *next;
     const char *uid;
-    const char
-        *address; /* NULL: the API may have a status of the pod that this node has not seen */
+    /* NULL means that the API may have a status of the pod that this node has not seen. None of the
+     * pod's leases then begins to rest. */
+    const char *address;
 };
 
 struct address_facts {
     const struct address_claim *claims;
-    bool has_all_claims; /* otherwise no lease begins to rest */
+    bool has_all_claims; /* `claims` is complete; if not, no lease begins to rest */
     uint64_t now_ms;
-    int64_t revision;           /* from this one on, the statuses name only what is claimed */
-    uint64_t ticket;            /* of netpol.h: the same for this node's own pods */
-    uint64_t programmed_ticket; /* the last one that is in the kernel */
-    int64_t seen_revision; /* the other nodes' rules have just been found to be this new; or 0 */
+    int64_t revision; /* from this resourceVersion on, statuses name only claimed addresses */
+    /* The number of the newest change of this node's own pods (netpol_pods_changed), and that of
+     * the newest one whose rules are in the kernel. */
+    uint64_t ticket;
+    uint64_t programmed_ticket;
+    /* The resourceVersion that the rules of all other nodes have just been found to have reached,
+     * or 0. */
+    int64_t seen_revision;
 };
 
 void address_leases_deinit(struct address_leases *leases);
-/* Returns whether a lease is left that nobody claims. */
+/* Add, rest and end leases as the facts say. Returns whether a lease is left that no pod claims. */
 bool address_leases_update(struct address_leases *leases, const struct address_facts *facts);
 /* Whether no other pod has a lease on the address, which is in its canonical form. */
 bool address_leases_allow(const struct address_leases *leases, const char *address,
                           const char *uid);
-/* The seen_revision that would end every rest; 0 if there is none. */
+/* Returns the resourceVersion that the other nodes have to reach for all resting leases to end, or
+ * 0 if none is resting. */
 int64_t address_leases_awaited(const struct address_leases *leases);
 
 /* A line "ADDRESS UID" for each lease. All are held after decoding, and bad lines are skipped. */

@@ -18,13 +18,13 @@
 
 /* What it points to is borrowed until netpol_destroy. The callbacks must not suspend. */
 struct netpol_config {
-    struct kube_client *client; /* it only reads */
+    struct kube_client *client; /* used only for reading */
     struct task_pool *tasks;
     struct nft_watch *nft;
     struct netpol_settings settings;
     /* This node's pods, with their addresses in status.podIPs. False: they are not known yet. */
     bool (*list_pods)(void *arg, struct arena *a, struct objects *out);
-    /* Called when the error changes. NULL: all policies are in force. */
+    /* Called when the error changes. An `error` of NULL means that all policies are in force. */
     void (*report)(void *arg, const char *error);
     void *arg;
 };
@@ -32,21 +32,23 @@ struct netpol_config {
 struct netpol; /* opaque */
 
 struct netpol *netpol_start(const struct netpol_config *config);
-/* After the pool's tasks have returned. Accepts NULL. */
+/* Call it after the pool's tasks have returned. Accepts NULL. */
 void netpol_destroy(struct netpol **netpol);
 /* Remove the rules, if there are any. */
 MUST_CHECK enum err netpol_remove(struct task *task, struct err_ctx *ec);
 
 /* Change one of the settings' dns_gateways. */
 void netpol_set_dns_gateway(struct netpol *netpol, bool ipv6, const char *address);
-/* Call when list_pods may give another answer. Returns a ticket for that moment. Accepts NULL. */
+/* Call it when list_pods may give another answer. Returns a ticket, a rising number with which
+ * netpol_covers can tell whether this change has reached the kernel. Accepts NULL. */
 uint64_t netpol_pods_changed(struct netpol *netpol);
 /* Whether no policy selects the pod, or the kernel has its rules as of the ticket. */
 bool netpol_covers(const struct netpol *netpol, const struct val *pod, uint64_t ticket);
-/* The newest ticket, and the newest that is in the kernel. During an error both are the newest, or
- * pods that no policy selects would run out of addresses. */
+/* Get the newest ticket, and the newest one whose rules are in the kernel. During an error both are
+ * the newest, because otherwise no address would be freed, and even pods that no policy selects
+ * would run out of them. */
 void netpol_tickets(const struct netpol *netpol, uint64_t *newest, uint64_t *programmed);
-/* False once the cluster is known to have none. */
+/* Returns false only if the cluster is known to have no NetworkPolicy. */
 bool netpol_may_have_policies(const struct netpol *netpol);
 const struct netpol_settings *netpol_settings(const struct netpol *netpol);
 /* End the tracked flows from and to a list of addresses. Callers that come during one pass over the
@@ -66,8 +68,9 @@ MUST_CHECK bool netpol_catch_up(struct netpol *n, struct task *task, struct aren
 void netpol_stamp_lease(const struct netpol *n, struct arena *a, struct val *lease);
 /* Remove that note, so that no node waits for this one. */
 void netpol_unstamp_lease(struct val *lease);
-/* The lowest such revision of the other nodes that note one and are not cut off, but at most `wanted`.
- * NETPOL_NO_ANSWER: the API refuses, or there are too many nodes to ask. */
+/* Read the other nodes' Leases, and return the lowest revision that netpol_stamp_lease has noted
+ * there, but at most `wanted`. Nodes that are cut off do not count. Returns NETPOL_NO_ANSWER if the
+ * API refuses, or if there are too many nodes to ask. */
 int64_t netpol_ask_nodes(struct netpol *n, struct task *task, struct arena *a, int64_t wanted);
 
 #endif

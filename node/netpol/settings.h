@@ -16,10 +16,13 @@
 
 struct netpol_settings {
     const char *node_name;
-    /* Of the node's name server, which counts as a pod of kube-dns: IPv4, then IPv6. */
+    /* The IPv4 and the IPv6 address of the node's name server, which policies treat as a pod of
+     * kube-dns. */
     const char *dns_addresses[2];
-    char dns_gateways[2][INET6_ADDRSTRLEN]; /* an ipBlock may name these instead; may be "" */
-    uint16_t dns_port;                      /* its port 53, after translation */
+    /* The name server's addresses in the node's pod range, or "". An ipBlock that has one of them
+     * allows DNS too. */
+    char dns_gateways[2][INET6_ADDRSTRLEN];
+    uint16_t dns_port; /* the port to which queries for port 53 are redirected */
     /* A pattern for the routed links of pods, whose source addresses are checked; may be NULL. */
     const char *pod_links;
 };

@@ -28,15 +28,21 @@ struct netpol {
     struct task *task; /* NULL once it has returned */
     bool has_news;
     bool intact;     /* the kernel holds what the last script left */
-    bool is_damaged; /* it does not even hold the saved rules */
+    bool is_damaged; /* the kernel lacks even the saved rules, which have to be restored */
     bool is_saved;
-    bool names_no_peers;      /* in the kernel, and none are watched */
-    int64_t settled_revision; /* of the other nodes' pods, in rules, flows and file; 0: unknown */
+    /* The rules in the kernel do not depend on the pods of other nodes, and those are not being
+     * watched. */
+    bool names_no_peers;
+    /* The resourceVersion of the other nodes' pods that the rules, the tracked flows and the saved
+     * file all reflect. It is 0 if that is unknown. */
+    int64_t settled_revision;
     uint64_t retry_at_ms, retry_pause_ms, peers_until_ms, settle_at_ms;
     uint64_t ticket, listed_ticket, programmed_ticket;
     struct task_lock *flow_turns;
-    struct flow_request *flow_requests; /* for the next pass; on their tasks' stacks */
-    char *error, *flows_fault;          /* owned; may be NULL */
+    /* The calls of netpol_end_flows that wait for the next pass over the flows. Each entry is on
+     * its caller's stack. */
+    struct flow_request *flow_requests;
+    char *error, *flows_fault; /* owned; may be NULL */
 };
 
 /* --- netpol.c --- */

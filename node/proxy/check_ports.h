@@ -13,7 +13,7 @@
 
 /* The caller zeroes it and sets `proxy`. */
 struct check_ports {
-    struct kube_client *proxy; /* leads to service_proxy_answer; borrowed until the close */
+    struct kube_client *proxy; /* a client whose requests reach service_proxy_answer; borrowed */
     struct dict by_address;    /* private */
 };
 

@@ -16,7 +16,7 @@
 enum svc_sync {
     SVC_SYNC_CHANGES,
     SVC_SYNC_FULL,     /* write everything; session affinity is kept */
-    SVC_SYNC_RECREATE, /* the same into new tables, when the old ones are in the way */
+    SVC_SYNC_RECREATE, /* write everything into new tables, if the old ones are in the way */
 };
 
 struct service_proxy {
@@ -26,7 +26,7 @@ struct service_proxy {
     struct svc_model model;
     struct informer *informers[SVC_TABLES];
     struct informer *nodes_informer; /* NULL until the model needs it */
-    struct nft_watch *own_watch;     /* owned; NULL if the configuration has one */
+    struct nft_watch *own_watch;     /* owned; NULL if config.nft provides the watch */
     struct nft_listener listener;
 
     struct task *task, *stopper; /* `stopper` is NULL until the proxy is to end */
@@ -36,10 +36,13 @@ struct service_proxy {
     bool suspect; /* another program may have changed the tables */
     uint64_t repair_at_ms;
     bool flows_stale;
-    uint64_t guarded_version; /* of the reserved ports that were written before the first lists */
+    /* The version of the reserved ports whose rules were written early, before the first lists were
+     * complete. */
+    uint64_t guarded_version;
 
     int64_t updated_us, queued_us; /* wall clock; 0: never */
-    uint64_t waiting_since_ms;     /* of the oldest change that is not programmed; 0: none */
+    /* When the oldest change came that is not in the kernel yet; 0: none. */
+    uint64_t waiting_since_ms;
     uint64_t n_synced[SVC_TABLES]; /* each table's n_changes at the last sync */
 
     struct http_server *healthz_port, *metrics_port;
@@ -68,7 +71,8 @@ void svc_report_sync(struct service_proxy *proxy, bool full, bool succeeded, uin
 /* Record a clean-up of flows. */
 void svc_report_flows(struct service_proxy *proxy, size_t family, uint64_t n_deleted,
                       uint64_t duration_ns);
-/* Record how long the changes that are programmed now took from their cause. */
+/* Record the network programming latency of the first `n_triggers` changes in the model, which have
+ * just reached the kernel. */
 void svc_report_triggers(struct service_proxy *proxy, size_t n_triggers);
 /* Set the metrics that mirror the proxy's state. */
 void svc_report_state(struct service_proxy *proxy);

@@ -12,11 +12,13 @@
 
 /* How many of svc_families this kernel has. */
 size_t svc_nft_families(void);
-/* Append a verb for the table of each family, whether that table exists or not. */
+/* Append the nft command "VERB table" for each IP family. The table is added first, so the command
+ * works whether or not it exists. */
 void svc_nft_tables(struct bytes *script, const char *verb, const char *table);
 /* Report the chains and sets of the proxy's tables to ruleset_found. */
 void svc_nft_survey(struct task *task, struct ruleset *rules);
-/* Delete the UDP flows that the ruleset's notes do not allow, in one of svc_families. */
+/* Delete the UDP flows of one of svc_families that lead to an endpoint which their Service no
+ * longer has. The notes that svc_plan_service leaves in the ruleset list the valid endpoints. */
 MUST_CHECK enum err svc_conntrack_clear(struct task *task, const struct ruleset *rules,
                                         size_t family, uint64_t *n_deleted, struct err_ctx *ec);
 

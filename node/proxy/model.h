@@ -12,7 +12,8 @@
 #include "controllers/frame/object_index.h"
 #include "node/proxy/plan.h"
 
-#define SVC_TRIGGERS_MAX 1024u /* between two updates; over: not measured */
+/* The most changes between two updates whose latency is measured. Further ones are not measured. */
+#define SVC_TRIGGERS_MAX 1024u
 
 enum svc_table { SVC_SERVICES, SVC_SLICES, SVC_NODES, SVC_RANGES, SVC_TABLES };
 
@@ -21,32 +22,35 @@ enum svc_table { SVC_SERVICES, SVC_SLICES, SVC_NODES, SVC_RANGES, SVC_TABLES };
 struct svc_status {
     uint16_t health_port; /* 0: none */
     struct svc_tally tallies[SVC_FAMILIES];
-    const char *conflict; /* behind the key; "": none */
+    const char *conflict; /* says which of its ports a host reserves, or ""; stored after `key` */
     char key[];           /* "namespace/name" */
 };
 
 struct svc_model {
     const struct svc_settings *settings;
-    size_t n_families; /* the first so many of svc_families are served */
+    size_t n_families; /* how many of svc_families, from the first, are served */
     struct kube_cache cache;
     struct cache_table *tables[SVC_TABLES]; /* for informers to fill */
     struct ruleset *rules;                  /* owned */
     struct dict statuses;                   /* struct svc_status by its key */
-    struct val *node_facts;                 /* owned: what the rules use of the Node */
-    uint64_t node_version;                  /* grows when the facts change */
-    /* When the changes of slices were caused, by their annotation. The shell empties it. */
+    struct val *node_facts; /* owned: the fields of this host's Node that the rules use */
+    uint64_t node_version;  /* grows when the facts change */
+    /* For the latency metric: the last-change-trigger-time annotation of each changed
+     * EndpointSlice. The shell empties the array. */
     int64_t triggers_us[SVC_TRIGGERS_MAX];
     size_t n_triggers;
     struct dict conflicts; /* owned keys of Services with a new conflict; the shell empties it */
-    char *overlap;         /* owned: see svc_plan_node; NULL before the first update */
-    bool overlap_is_new;   /* the shell clears it */
-    /* Few clusters have a Service that could name another node's port. Only once there is one does
-     * the shell have to fill this table. */
+    /* An owned text that says which Service range overlaps a network that the node needs, or "". It
+     * is NULL before the first update. */
+    char *overlap;
+    bool overlap_is_new; /* set for a new overlap; the shell clears it when it has logged that */
+    /* The table of all Nodes. The shell has to fill it only once `needs_nodes` is set, because few
+     * clusters have a Service whose address could be another node's. */
     struct cache_table *all_nodes;
     bool needs_nodes;
     /* Private. */
     struct kube_cache nodes_cache;
-    struct dict other_nodes;   /* in `nodes_arena`; the values are copies */
+    struct dict other_nodes;   /* copies of the other Nodes by address, in `nodes_arena` */
     struct arena *nodes_arena; /* owned */
     bool nodes_marked;
     uint64_t reserved_version;
@@ -67,7 +71,8 @@ bool svc_model_awaits_nodes(const struct svc_model *m);
 size_t svc_model_update(struct svc_model *m);
 /* This node's object, or NULL. */
 const struct val *svc_model_node(const struct svc_model *m);
-/* For the questions of plan.h about the node. */
+/* Returns a plan for one IP family, with which the functions of plan.h can be asked about this
+ * node. */
 struct svc_plan svc_model_plan(const struct svc_model *m, struct arena *a, size_t family);
 
 #endif

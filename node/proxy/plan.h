@@ -30,7 +30,7 @@ struct svc_plan {
     struct arena *arena;
     const struct svc_settings *settings;
     const struct val *node;         /* may be NULL */
-    const struct dict *other_nodes; /* their Nodes by address */
+    const struct dict *other_nodes; /* the other Nodes, by address */
     const struct svc_family *family;
     struct ruleset *rules;
     const char *owner;
@@ -39,13 +39,15 @@ struct svc_plan {
 /* Each is a sorted map from "ip/port" to {"ip", "port", "local", "ready", ...}. */
 struct svc_endpoints {
     struct val *all;
-    struct val *cluster, *local; /* those that the two traffic policies use */
+    struct val *cluster, *local; /* the endpoints for the traffic policies Cluster and Local */
 };
 
 /* What one Service adds to health checks and metrics. */
 struct svc_tally {
-    size_t n_ready_here;                           /* addresses */
-    size_t n_starved_internal, n_starved_external; /* ports of policy Local without an endpoint */
+    size_t n_ready_here; /* how many ready endpoint addresses are on this node */
+    /* The numbers of ports whose internal or external traffic policy is Local, and that have no
+     * endpoint on this node. */
+    size_t n_starved_internal, n_starved_external;
     bool needs_nodes; /* one of its destinations may be a port of another node */
 };
 
@@ -62,9 +64,10 @@ struct val *svc_node_port_ranges(const struct svc_plan *p);
 struct val *svc_needed_ranges(const struct svc_plan *p);
 /* Whether one range of a list holds the address. */
 bool svc_ranges_contain(const struct val *ranges, const char *address);
-/* The match for packets from pods, or from others; NULL when pods cannot be told. */
+/* Returns the nft expression that matches packets from pods, or without `from_pod` all other
+ * packets. It is NULL if the settings give no way to recognize pods. */
 const char *svc_pod_match(const struct svc_plan *p, bool from_pod);
-/* The mark that asks for masquerading. */
+/* The packet mark that asks for masquerading. */
 uint32_t svc_mark(const struct svc_plan *p);
 /* ruleset_claim with the plan's family and owner. */
 void svc_claim(const struct svc_plan *p, struct ruleset_item item);
@@ -94,10 +97,12 @@ const char *svc_relay_rules(struct arena *a, uint16_t relay_port);
 const char *svc_plan_relay(const struct svc_plan *p);
 /* Claim that connections to a TCP port of 127.0.0.1 go to `target`, which is "ip:port". */
 void svc_plan_relayed(const struct svc_plan *p, int64_t port, const char *target, unsigned rank);
-/* After all Services, with the plan of IPv4: keep those of their ports from the relay at which a
- * program of the host has listened a moment ago, because that program may be restarting. */
+/* Keep the relay from taking a node port of 127.0.0.1 at which a program of the host has listened a
+ * moment ago, because that program may be restarting. Call it after all Services are planned, with
+ * the plan for IPv4. */
 void svc_plan_host_listeners(const struct svc_plan *p);
-/* The target that has been claimed for a port, or NULL. */
+/* Returns the "ip:port" to which the relay sends connections for this port of 127.0.0.1, or
+ * NULL. */
 const char *svc_relay_target(const struct ruleset *rules, struct arena *a, int64_t port);
 
 #endif

@@ -21,7 +21,8 @@
  * check, and the body of a POST tells why the port could not be opened. */
 #define SERVICE_PROXY_CHECKS_PATH "/health-checks"
 #define SERVICE_PROXY_CHECK_PATH "/health-checks/"
-/* With a port of 127.0.0.1 as the query, it has the "ip:port" for loopback_relay.h. */
+/* loopback_relay.h asks at this path, with a port of 127.0.0.1 as the query. The answer is the
+ * "ip:port" to connect to. */
 #define SERVICE_PROXY_TARGET_PATH "/relay-target"
 
 /* What it points to is borrowed until service_proxy_stop. */
@@ -29,13 +30,15 @@ struct service_proxy_config {
     struct kube_client *client; /* also gives the loop and the log */
     struct task_pool *tasks;
     struct metrics *metrics;
-    struct nft_watch *nft; /* of the process's other writers; NULL if there are none */
+    /* The watch that the process's other writers use; NULL if there are none. */
+    struct nft_watch *nft;
     struct svc_settings settings;
     const char *healthz_address, *metrics_address; /* "host:port"; NULL: not served */
-    bool must_bind;          /* a taken address is an error; otherwise it is tried again */
-    bool delegates_checks;   /* another process opens the Services' health check ports */
-    uint64_t sync_period_ms; /* a change that waits twice as long is unhealthy; 0: 30 s */
-    const char *configz;     /* the JSON of /configz; may be NULL */
+    bool must_bind;        /* a taken address is an error; otherwise it is tried again */
+    bool delegates_checks; /* another process opens the Services' health check ports */
+    /* The health check fails when a change has waited for twice this time. 0 stands for 30 s. */
+    uint64_t sync_period_ms;
+    const char *configz; /* the JSON of /configz; may be NULL */
 };
 
 struct service_proxy; /* opaque */
@@ -50,7 +53,7 @@ bool service_proxy_has_synced(const struct service_proxy *proxy);
  * false, and does nothing. `proxy` is NULL while there is none, which gives 503. */
 bool service_proxy_answer(struct service_proxy *proxy, struct http_exchange *x,
                           const struct http_request *r);
-/* Whether it is the health check port of a Service. Accepts NULL. */
+/* Whether `port` is the healthCheckNodePort of a Service. `proxy` may be NULL. */
 bool service_proxy_has_check(const struct service_proxy *proxy, uint16_t port);
 /* The IP family of a request's client: "IPv4" or "IPv6". */
 const char *service_proxy_family_of(const struct http_exchange *x);

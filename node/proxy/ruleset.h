@@ -20,17 +20,19 @@
 enum ruleset_kind {
     RULESET_SET,
     RULESET_MAP,
-    RULESET_CLIENT_SET, /* the kernel fills it, so a full script keeps its elements */
+    /* A set that the kernel fills with clients, for session affinity. A full script keeps its
+     * elements. */
+    RULESET_CLIENT_SET,
     RULESET_CHAIN,
     RULESET_ELEMENT,
-    RULESET_NOTE, /* for ruleset_note; no script has it */
+    RULESET_NOTE, /* a text that ruleset_note returns, and that is never sent to the kernel */
 };
 
 struct ruleset_item {
     enum ruleset_kind kind;
     const char *family; /* "ip" or "ip6" */
-    const char *name;   /* of an element: the name of its set */
-    const char *key;    /* of an element; else NULL */
+    const char *name;   /* its name; for an element, the name of its set */
+    const char *key;    /* an element's key; NULL for other kinds */
     const char *head;   /* the declaration of a set or a base chain; it never changes */
     const char *text;   /* a chain's rules, each with a line end; a verdict; or NULL */
     unsigned rank;
@@ -46,7 +48,8 @@ void ruleset_destroy(struct ruleset **rules);
 void ruleset_claim(struct ruleset *rules, const char *owner, const struct ruleset_item *item);
 /* Drop all claims of an owner. */
 void ruleset_release(struct ruleset *rules, const char *owner);
-/* Before a full script: the kernel has this chain or set. It is retired unless it is claimed. */
+/* Before a full script, report that the kernel has this chain or set. Unless an owner claims it, it
+ * will be emptied and then deleted. */
 void ruleset_found(struct ruleset *rules, enum ruleset_kind kind, const char *family,
                    const char *name);
 
@@ -55,7 +58,8 @@ void ruleset_found(struct ruleset *rules, enum ruleset_kind kind, const char *fa
 bool ruleset_script(struct ruleset *rules, bool full, uint64_t now_ms, struct bytes *out);
 /* Append what a full script would create, and count nothing as done. */
 void ruleset_dump(const struct ruleset *rules, struct bytes *out);
-/* The text of a note, or NULL. One that a script has dropped is "" until ruleset_forget_notes. */
+/* Returns the text of a RULESET_NOTE, or NULL. A note that the last scripts have dropped gives ""
+ * until ruleset_forget_notes. */
 const char *ruleset_note(const struct ruleset *rules, const char *family, const char *name);
 void ruleset_forget_notes(struct ruleset *rules);
 

@@ -10,7 +10,7 @@
 #include "base/text.h"
 
 #define SVC_MASQUERADE_MARK 0x4000u   /* kube-proxy's bit 14 */
-#define SVC_RELAY_ADDRESS "127.0.0.2" /* of the socket of loopback_relay.h */
+#define SVC_RELAY_ADDRESS "127.0.0.2" /* where the socket of loopback_relay.h listens */
 
 struct svc_settings {
     const char *node_name;
@@ -23,13 +23,14 @@ struct svc_settings {
     const char *const
         *node_port_ranges;          /* CIDRs, "primary", "localhost" or "all"; NULL: "primary" */
     const char *const *host_ranges; /* the host's subnets, router and name servers, as CIDRs */
-    uint16_t relay_port;            /* of that socket; 0: nothing is served at 127.0.0.1 */
+    uint16_t relay_port;            /* the relay's port; 0: no node port is served at 127.0.0.1 */
     bool masquerade_all;
     bool ignore_external_ips;
     uint32_t masquerade_mark; /* 0: SVC_MASQUERADE_MARK */
 
-    /* Its owner may replace the content while the proxy's task is suspended. NULL: as kube-proxy,
-     * the proxy serves any address and port. */
+    /* The hosts' own ports, which no Service may take. Their owner may replace the content while
+     * the proxy's task is suspended. With NULL the proxy serves any address and port, as kube-proxy
+     * does. */
     const struct reserved_ports *reserved;
     bool has_node_balancer; /* the built-in load balancer is on */
 };

@@ -20,7 +20,8 @@ struct simulated_pod {
     struct pod_machine machine;
     struct cri_item *sandboxes, *containers; /* owned; newest first */
     bool is_admitted;
-    int64_t reject_at_us; /* 0 until the node has an objection */
+    /* When to reject a pod that still fails admission; 0 until it first fails. */
+    int64_t reject_at_us;
     char uid[];
 };
 
@@ -46,7 +47,8 @@ void simulated_event(const struct pod_sync *p, const char *container, const char
 const char *simulated_state(const struct pod_sync *p, const char *container);
 /* Fill an empty runtime with what the stored status shows as running. */
 void simulated_adopt(const struct pod_sync *p);
-/* Let the containers do what their states say, and show the result to the machine. */
+/* Move each container into the state that simulated_state gives, and show the result to the pod's
+ * state machine. */
 void simulated_observe(const struct pod_sync *p);
 /* Carry the action out, and report its end to the machine. */
 void simulated_perform(const struct pod_sync *p, const struct pod_action *action);

@@ -14,7 +14,9 @@
 /* The controller runs as the user system:NAME, which needs a binding to the role system:node.
  * Volumes can grow only if it may also update them and their class. */
 #define SIMULATED_NAME "simulated-nodes"
-#define SIMULATED_STATE_ANNOTATION "pintle/simulated-state" /* of a pod; ".CONTAINER" may follow */
+/* A pod's annotation that sets what its containers do. With the suffix ".CONTAINER" it applies to
+ * one container. */
+#define SIMULATED_STATE_ANNOTATION "pintle/simulated-state"
 /* Lists on a Node: patterns of the only images that exist, and the unsafe sysctls that it allows. */
 #define SIMULATED_IMAGES_ANNOTATION "pintle/simulated-images"
 #define SIMULATED_SYSCTLS_ANNOTATION "pintle/simulated-sysctls"

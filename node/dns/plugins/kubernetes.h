@@ -19,13 +19,17 @@ struct cluster_names {
     const struct dns_view *view;
     struct dns_cluster_address address;
     const char **zones, **fallthrough;
-    const char *primary_zone;      /* the first that is no reverse zone */
-    const char *const *namespaces; /* NULL: all */
+    const char *primary_zone;      /* the first of `zones` that is not a reverse zone */
+    const char *const *namespaces; /* the namespaces that are served; NULL: all */
     struct selector namespace_labels;
-    const char *server; /* the labels of the name server before a zone */
+    const char *server; /* the name server's own name without the zone, such as "ns.dns." */
     uint32_t ttl;
-    bool is_external, shows_headless; /* of k8s_external */
-    bool has_pod_names;               /* `pods insecure`, or `verified` with address.wants_pods */
+    /* `is_external` is set for the plugin k8s_external, and `shows_headless` is its option
+     * `headless`. */
+    bool is_external, shows_headless;
+    /* Pods have names, by `pods insecure` or `pods verified`. The latter also sets
+     * address.wants_pods. */
+    bool has_pod_names;
     bool endpoint_pod_names, hides_empty_services;
 };
 
@@ -40,14 +44,15 @@ struct cluster_target {
 
 struct cluster_found {
     bool exists;
-    const char *alias; /* of an ExternalName */
+    const char *alias; /* the target of a Service of the type ExternalName */
     struct cluster_target *first, *last;
     size_t n;
 };
 
 /* Set `zones` and `primary_zone` from a directive's arguments. */
 void cluster_read_zones(struct dns_setup *s, const struct directive *d, struct cluster_names *k);
-/* A name outside the zones goes to the plugins behind `link`. */
+/* Answer a query for a name of the cluster. A name outside its zones goes to the plugins after
+ * `link`. */
 struct dns_message *cluster_answer(const struct cluster_names *k, const struct dns_link *link,
                                    const struct dns_query *q);
 
@@ -55,7 +60,7 @@ struct dns_message *cluster_answer(const struct cluster_names *k, const struct d
  * `wants_ports`, an address comes with only one of its ports. */
 struct cluster_found cluster_find_name(const struct cluster_names *k, struct arena *a,
                                        struct slice labels, bool wants_ports);
-/* The Service or else the endpoints that have an address. */
+/* For a reverse lookup: find the Service that has this IP, or else the endpoints that have it. */
 struct cluster_found cluster_find_address(const struct cluster_names *k, struct arena *a,
                                           const struct ip *ip);
 /* The Services that lead to this name server, or else its own addresses. */

@@ -14,11 +14,14 @@
 
 struct node_built_ins; /* opaque */
 
-/* The folders of deleted volumes (kept.h). The paths are borrowed until the end. */
+/* The settings for keeping the folders of deleted volumes for a while (kept.h). The paths are
+ * borrowed until node_built_ins_destroy. */
 struct kept_config {
     bool is_on;
-    const char *directory;  /* that has, or had, the volumes; may be NULL */
-    const char *store_file; /* if it exists, its backups need room too */
+    const char *directory; /* where the local volumes are, or were; may be NULL */
+    /* The database file of a store on this host. If it exists, kept folders leave room on the disk
+     * for its backups. */
+    const char *store_file;
 };
 
 /* NULL, or why `storage_dir` cannot be used. Accepts NULL. */

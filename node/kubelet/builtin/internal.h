@@ -13,7 +13,8 @@
 #include "node/kubelet/builtin/built_ins.h"
 #include "node/kubelet/cluster/follow.h"
 
-/* Each has a periodic task of its own, because a removal can take long. */
+/* The four background jobs. Each has a periodic task of its own, because removing a folder can take
+ * long. */
 enum chore_kind { CHORE_MAKE, CHORE_REMOVE, CHORE_SWEEP, CHORE_PORTS, N_CHORES };
 
 struct chore {
@@ -25,19 +26,23 @@ struct chore {
 struct node_built_ins {
     struct kubelet *kubelet;
     const struct reserved_ports *reserved;
-    char *directory;                            /* owned; no final slash; may be NULL */
-    struct follower *node, *volumes, *services; /* owned; without a directory no volumes */
+    char *directory; /* owned: where the volumes are, without a final slash; may be NULL */
+    /* The watches are owned. `volumes` is NULL if there is no `directory`. */
+    struct follower *node, *volumes, *services;
     struct chore chores[N_CHORES];
-    struct dict holds; /* records: until when each wanted port counts as taken */
+    struct dict holds; /* for each port that a load balancer wants, until when it counts as taken */
 
     struct kept_config kept;
-    size_t n_kept, n_reported; /* folders after the last sweep, and in the last answer */
+    /* The number of kept folders of deleted volumes after the last sweep, and the number that was
+     * last reported in the Node's annotation. */
+    size_t n_kept, n_reported;
     uint64_t n_sweeps_begun, n_sweeps_ended;
-    uint64_t counted_ms; /* the clock of the kept folders has the time up to here */
+    uint64_t counted_ms; /* the loop's time up to which the kept folders' clock has been advanced */
 };
 
 /* built_ins.c */
-/* NULL while it is not registered. Valid until the task suspends. */
+/* Returns this host's Node, or NULL while it is not registered. It is valid until the task
+ * suspends. */
 const struct val *built_ins_node(const struct node_built_ins *all);
 /* Put a label or an annotation into a patch. A NULL value removes it. */
 void built_ins_set(struct arena *a, struct val *patch, const char *map, const char *key,
@@ -49,12 +54,16 @@ uint64_t built_ins_answer(struct chore *chore, struct task *task, struct arena *
 
 /* folders.c; the argument of a periodic task is its chore */
 periodic_fn folders_make, folders_remove;
-/* The volume's folder if it has such an order, and all else about it agrees; else NULL. */
+/* Return the path of a PersistentVolume's folder if the controller's annotation orders it to be
+ * made, or removed, and the volume's name, provisioner and path are as expected. Otherwise they
+ * return NULL. */
 const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume);
 const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume);
-/* The same for a volume that a claim holds, and that has no order. */
+/* The same for a volume that is bound to a claim and has no order, so that its folder has to be put
+ * back if it was kept after a deletion. */
 const char *folder_to_put_back(struct arena *a, const char *directory, const struct val *volume);
-/* Make the private folder, and in it the one for pods. It blocks. Returns NULL, or the error. */
+/* Make a volume's folder, which only its owner can enter, and in it the folder that pods mount. It
+ * blocks. Returns NULL, or the error. */
 const char *folder_make(struct arena *a, const char *path);
 
 /* sweep.c */

@@ -16,8 +16,10 @@
 
 #define KEPT_FOLDER ".deleted"
 #define KEPT_MS INT64_C(86400000)
-#define KEPT_STEP_MS INT64_C(600000) /* of the clock; a restart loses up to one step */
-#define KEPT_MAX 128u /* over: the namespace with the most folders loses its oldest */
+/* The clock of the kept folders advances in steps of this size. A restart loses up to one step. */
+#define KEPT_STEP_MS INT64_C(600000)
+/* With more kept folders than this, the namespace that has the most loses its oldest. */
+#define KEPT_MAX 128u
 
 struct kept_folder {
     const char *path, *namespace, *name;
@@ -30,27 +32,30 @@ struct kept_list {
     int64_t now_ms;
 };
 
-/* What else needs the disk. */
+/* The other needs for disk space, which decide when kept folders are erased early. */
 struct kept_rules {
     bool erases_all;
     struct thresholds eviction;
-    int64_t image_gc_percent; /* of the disk in use */
-    int64_t store_bytes;      /* of this host's server */
+    int64_t image_gc_percent; /* the disk usage at which images are collected */
+    int64_t store_bytes;      /* the size of the store's database on this host */
 };
 
-/* Pure. Whether kept folders have to give way. */
+/* Whether the disk is so full that kept folders have to be erased early. It makes no system
+ * call. */
 bool kept_disk_is_short(const struct kept_rules *rules, struct host_usage size,
                         struct host_usage available);
-/* Pure. The folder to erase next, or NULL. */
+/* Returns the folder to erase next, or NULL. It makes no system call. */
 const struct kept_folder *kept_choose(const struct kept_list *list, bool needs_room);
-/* Pure. NULL when there is none. */
+/* Returns the kept folder of the volume `name`, or NULL. It makes no system call. */
 const struct kept_folder *kept_find(const struct kept_list *list, const char *name);
 
 MUST_CHECK const char *kept_read(struct arena *a, const char *directory, struct kept_list *out);
-/* Take a released volume's folder away. It is erased unless `keeps`, or if it cannot be kept. */
+/* Take away the folder of a released volume. With `keeps` it is moved among the kept folders.
+ * Otherwise, or if it cannot be kept, it is erased. */
 MUST_CHECK const char *kept_release(struct arena *a, const char *directory, const char *namespace,
                                     const char *name, bool keeps);
-/* Put the folder back if it is kept for that namespace. It never replaces another one's content. */
+/* Move the kept folder of the volume `name` back to its place, if it was kept for `namespace`. It
+ * never replaces a folder that has content. */
 MUST_CHECK const char *kept_put_back(struct arena *a, const char *directory, const char *namespace,
                                      const char *name);
 /* Advance the clock, and erase what has to go. */

@@ -20,11 +20,12 @@ struct kubelet_certificates {
     const char *directory; /* --cert-dir */
 };
 
-/* Connect by a kubeconfig. `bootstrap` is another, or NULL. It does not wait for a first
- * certificate, so static pods can start. */
+/* Connect `client` by the kubeconfig at `path`. `bootstrap` is the path of the kubeconfig for TLS
+ * bootstrap, or NULL. It does not wait for a first certificate, so static pods can start. */
 MUST_CHECK const char *kubelet_connect(const struct kubelet_certificates *c, const char *path,
                                        const char *bootstrap, struct kube_client *client);
-/* Sets the file of the serving certificate, and waits until it exists or *stopping is set. */
+/* Begin to request and rotate the serving certificate, and set *file to its path. It waits until
+ * that file exists or *stopping is set. */
 MUST_CHECK const char *kubelet_serving_certificate(const struct kubelet_certificates *c,
                                                    const struct kubelet *k, struct task *task,
                                                    const bool *stopping, const char **file);

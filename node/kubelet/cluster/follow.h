@@ -15,12 +15,13 @@
 struct follower_config {
     const struct kube_resource *resource;
     const char *namespace;
-    const char *fields;            /* a field selector: "spec.nodeName=a" */
-    const char *labels;            /* a label selector */
-    const char *const *kept_paths; /* a CACHE_KEEP, borrowed until the stop */
+    const char *fields; /* a field selector: "spec.nodeName=a" */
+    const char *labels; /* a label selector */
+    /* The fields to keep, from CACHE_KEEP; borrowed until the stop. */
+    const char *const *kept_paths;
     /* `before` is NULL for a new object and `after` for a deleted one. Else both have one UID. */
     void (*changed)(void *arg, const struct val *before, const struct val *after);
-    void (*listed)(void *arg); /* a list has ended */
+    void (*listed)(void *arg); /* called after each complete list */
     void *arg;
 };
 

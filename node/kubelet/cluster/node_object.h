@@ -10,10 +10,11 @@
 #include "node/kubelet/cri/reports.h"
 #include "node/kubelet/host/facts.h"
 
-#define NODE_CONDITION_READY N_PRESSURES /* its index; the pressures come first */
+/* The index of the condition Ready. The pressure conditions come before it. */
+#define NODE_CONDITION_READY N_PRESSURES
 
 struct node_state {
-    const char *error;                         /* NULL: Ready */
+    const char *error;                         /* why the node is not Ready; NULL if it is */
     const char *runtime;                       /* "containerd://1.6.20" */
     const struct val *images, *volumes_in_use; /* may be NULL */
 };
@@ -21,7 +22,7 @@ struct node_state {
 /* The Node to register, without a status. */
 struct val *node_object_initial(struct arena *a, const struct node_config *settings,
                                 const struct node_facts *facts);
-/* What a starting kubelet sets on a Node that exists. */
+/* Returns the metadata that a starting kubelet sets on a Node that exists already. */
 struct val *node_object_adoption(struct arena *a, const struct node_config *settings,
                                  const struct node_facts *facts);
 /* The kubelet's fields of the status, without times. Extended resources come from device plugins,

@@ -25,19 +25,20 @@ struct node_selection {
 void node_objects_start(struct kubelet *k);
 void node_objects_destroy(struct kubelet *k);
 
-/* An object of the pod's namespace. `resource` is KUBE_RESOURCE(configmaps) or (secrets). */
+/* Get a ConfigMap or a Secret of the pod's namespace, and go on watching it for the pod. `resource`
+ * is KUBE_RESOURCE(configmaps) or (secrets). */
 struct api_reply node_object_get(struct kubelet *k, struct task *task, struct arena *a,
                                  const struct val *pod, const struct kube_resource *resource,
                                  const char *name);
-/* The same for any number of objects, which *out has until the task suspends. The reply has no
- * object. */
+/* Like node_object_get, for all objects that `what` selects. They are in *out, which is valid until
+ * the task suspends. The reply only tells whether it has succeeded. */
 struct api_reply node_objects_select(struct kubelet *k, struct task *task, struct arena *a,
                                      const struct val *pod, struct node_selection what,
                                      const struct follower **out);
-/* Release the pod's hold on that selection. */
+/* Note that the pod no longer uses a selection of node_objects_select. */
 void node_objects_unselect(struct kubelet *k, struct arena *a, const struct val *pod,
                            struct node_selection what);
-/* Forget a pod. node_volumes_tear_down does this. */
+/* Note that a pod no longer uses any object. node_volumes_tear_down calls it. */
 void node_objects_release(struct kubelet *k, const char *uid);
 
 /* One uncached request. `body` may be NULL. A PATCH is a strategic merge. */

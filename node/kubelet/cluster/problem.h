@@ -20,9 +20,11 @@ struct node_problem {
     struct node_problem *next;
     struct kubelet *k;
     const char *type, *reason;
-    char *error;       /* owned; NULL: none */
-    bool is_known;     /* until then the condition of an earlier process stays */
-    uint64_t pause_ms; /* after a refused patch */
+    char *error; /* owned: the text of the fault; NULL if there is none */
+    /* `is_known` is set by the first report. Until then, a condition that an earlier process wrote
+     * stays on the Node. */
+    bool is_known;
+    uint64_t pause_ms; /* the back-off after a refused patch of the Node */
     struct periodic periodic;
 };
 
@@ -30,9 +32,10 @@ struct node_problem {
 void node_problem_start(struct node_problem *problem, struct kubelet *k, const char *type,
                         const char *reason);
 void node_problem_deinit(struct node_problem *problem);
-/* NULL: there is no fault. It does not suspend. */
+/* Report the text of the fault, or NULL if there is none. It does not suspend. */
 void node_problem_set(struct node_problem *problem, const char *error);
-/* The same for a caller that polls: an unchanged fault costs nothing. */
+/* Like node_problem_set, but it does nothing if the text is unchanged. It is for callers that
+ * poll. */
 void node_problem_update(struct node_problem *problem, const char *error);
 
 #endif

@@ -11,10 +11,10 @@
 
 #include "node/kubelet/kubelet.h"
 
-/* Suspends for a first look at the runtime. */
+/* Start the three tasks. It suspends until it has asked the runtime for its status once. */
 void node_report_start(struct kubelet *k, struct task *task, struct arena *a);
 void node_report_destroy(struct kubelet *k);
-/* Something in the status may have changed. */
+/* Have the Node's status checked soon, because something in it may have changed. */
 void node_report_wake(struct kubelet *k);
 
 #endif

@@ -12,13 +12,16 @@
 
 enum containerd_trait {
     CONTAINERD_ENDS_STALLED_PULLS,
-    CONTAINERD_SYNCS_LAYERS, /* of imports as well as pulls */
+    CONTAINERD_SYNCS_LAYERS, /* it syncs unpacked layers to disk, for imports as well as pulls */
     CONTAINERD_TAKES_BIN_DIRS,
     CONTAINERD_MOUNTS_IMAGES,
     CONTAINERD_MOUNTS_IMAGE_SUB_PATHS,
     CONTAINERD_SHARES_SHIMS,
-    CONTAINERD_IS_UNTESTED,            /* it is of a later series than the archive's */
-    CONTAINERD_MAY_IGNORE_CREDENTIALS, /* the removal of registry.configs is announced */
+    /* Its release series is later than that of the containerd which Pintle ships. */
+    CONTAINERD_IS_UNTESTED,
+    /* The removal of the setting registry.configs, which holds credentials, is announced for this
+     * version. */
+    CONTAINERD_MAY_IGNORE_CREDENTIALS,
 };
 
 /* The first version with the trait, such as "2.1". */

@@ -15,7 +15,8 @@
 #define CRI_LABEL_POD_NAME "io.kubernetes.pod.name"
 #define CRI_LABEL_POD_NAMESPACE "io.kubernetes.pod.namespace"
 #define CRI_LABEL_POD_UID "io.kubernetes.pod.uid"
-#define CRI_LABEL_CLUSTER "pintle.cluster" /* on the sandboxes of the command `node` */
+/* This label names the cluster. Only the command `node` puts it on its sandboxes. */
+#define CRI_LABEL_CLUSTER "pintle.cluster"
 
 /* The runtime itself. */
 extern const struct rpc_method cri_version, cri_status, cri_runtime_config,

@@ -34,27 +34,29 @@ struct cri_disk {
 
 struct cri_stats {
     struct cri_stats *next;
-    const char *id; /* of the container */
+    const char *id; /* the container's ID */
     struct cgroup_usage usage;
-    struct cri_disk layer; /* its writable one */
+    struct cri_disk layer; /* the container's writable layer */
 };
 
-/* ListPodSandbox or ListContainers. */
+/* Read the reply to ListPodSandbox or ListContainers. */
 struct cri_item *cri_items_of(struct arena *a, const struct val *reply);
-/* PodSandboxStatus or ContainerStatus. The termination message is mounted at `message_mount`. */
+/* Read the reply to PodSandboxStatus or ContainerStatus. `message_mount` is the path in the
+ * container at which its termination message is mounted. */
 struct cri_item *cri_item_of(struct arena *a, const struct val *reply, const char *message_mount);
-/* A deep copy of one item, whose `next` is NULL; and of a list. */
+/* Make a deep copy of one item, with `next` set to NULL, or of a whole list. */
 struct cri_item *cri_item_copy(struct arena *a, const struct cri_item *item);
 struct cri_item *cri_items_copy(struct arena *a, const struct cri_item *items);
 
-/* ListImages, and ImageStatus, which gives NULL for an absent image. */
+/* Read the replies to ListImages and to ImageStatus. The second function returns NULL for an absent
+ * image. */
 struct cri_image *cri_images_of(struct arena *a, const struct val *reply);
 struct cri_image *cri_image_of(struct arena *a, const struct val *reply);
-/* ImageFsInfo. */
+/* Read the reply to ImageFsInfo. */
 struct cri_disk cri_image_disk_of(struct arena *a, const struct val *reply);
-/* ListContainerStats. */
+/* Read the reply to ListContainerStats. */
 struct cri_stats *cri_stats_of(struct arena *a, const struct val *reply);
-/* Status. */
+/* Read the reply to the runtime's Status call. */
 struct cri_runtime *cri_runtime_of(struct arena *a, const struct val *reply);
 
 #endif

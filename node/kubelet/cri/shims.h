@@ -13,7 +13,8 @@
 #define CRI_SHIM_GROUP "io.containerd.runc.v2.group"
 #define CRI_SHARED_SHIMS "pintle.invalid/shared-shims"
 
-/* By the reply to a verbose Status, which may be NULL. The handler "" is the default one. */
+/* Whether containerd's configuration lets the pods of this runtime handler share shims. `reply` is
+ * the answer to a verbose Status call, and may be NULL. The handler "" is the default one. */
 bool cri_shares_shims(struct arena *a, const struct val *reply, const char *handler);
 
 #endif

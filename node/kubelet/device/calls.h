@@ -16,12 +16,13 @@
 
 extern const struct rpc_method device_register, device_get_options, device_list_and_watch,
     device_get_preferred, device_allocate, device_pre_start;
-/* ContainerAllocateResponse. device_allocate leaves it encoded, as the checkpoint has it. */
+/* The fields of a ContainerAllocateResponse. device_allocate leaves that message encoded, because
+ * the checkpoint stores it that way. */
 extern const struct rpc_field device_answer[];
 
-/* By version: v1, v1beta1. */
+/* These are indexed by the version of the DRA API: v1, then v1beta1. */
 extern const struct rpc_method dra_prepare[DRA_N_VERSIONS], dra_unprepare[DRA_N_VERSIONS];
-/* By version: v1, v1alpha1. */
+/* This is indexed by the version of the health API: v1, then v1alpha1. */
 extern const struct rpc_method dra_watch_health[DRA_N_HEALTH_VERSIONS];
 
 extern const struct rpc_method pod_resources_list, pod_resources_list_v1alpha1,

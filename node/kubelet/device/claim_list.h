@@ -26,7 +26,8 @@ MUST_CHECK const char *claims_of_pod(struct arena *a, const struct val *pod, str
  * pod-resources socket. NULL: the claim has no record. */
 struct val *claim_of_use(struct arena *a, const struct val *list, const struct val *pod,
                          const struct val *use);
-/* A list of those for all of the container's devices. */
+/* Returns a list with such a DynamicResource for each claim that the container uses, including the
+ * claim for its extended resources. */
 struct val *claims_of_container(struct arena *a, const struct val *list, const struct val *pod,
                                 const struct val *container);
 

@@ -18,7 +18,8 @@ void node_cpus_wake(struct kubelet *k);
 
 /* Before a sandbox and before a container: see that the pod's containers have their CPUs. */
 MUST_CHECK const char *cpus_allocate(struct device_job *job);
-/* Where a container may run, for CRI; "" without the policy. */
+/* Returns the cpuset in which a container may run, as text for CRI; "" without the static
+ * policy. */
 const char *cpus_of_container(const struct kubelet *k, struct arena *a, const char *uid,
                               const char *name);
 /* Lists of numbers: a container's own CPUs, and all that a container can have to itself. */

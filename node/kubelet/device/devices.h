@@ -21,16 +21,17 @@ struct device_job {
     struct arena *a;
     const struct val *pod;
     const bool *cancel; /* may be NULL */
-    bool refused;       /* set with an error that waiting will not mend */
+    bool refused;       /* set together with an error if a retry cannot succeed */
 };
 
-/* Read the checkpoints and open the two sockets. Failures are logged. */
+/* Read the checkpoints, and open the sockets for the registration of device plugins and for
+ * pod-resources. Failures are logged. */
 void node_devices_start(struct kubelet *k, struct task *task, struct arena *a);
 /* End the calls to device plugins. */
 void node_devices_stop(struct kubelet *k);
 void node_devices_close(struct kubelet *k, struct task *task);
 void node_devices_destroy(struct kubelet *k);
-/* Take the devices back that pods have kept beyond their end. */
+/* Take back the devices and claims that are still assigned to pods which have stopped. */
 void node_devices_sweep(struct kubelet *k, struct task *task, struct arena *a);
 
 /* The allocatedResourcesStatus of the pod's containers, by their names. May be NULL. */
@@ -45,7 +46,7 @@ MUST_CHECK const char *devices_equip(struct device_job *job, const struct val *c
 
 /* Before a sandbox: have the drivers prepare the pod's ResourceClaims. */
 MUST_CHECK const char *claims_prepare(struct device_job *job);
-/* As devices_equip. */
+/* Like devices_equip, for the devices of the container's ResourceClaims. */
 MUST_CHECK const char *claims_equip(struct device_job *job, const struct val *container,
                                     struct val *extras);
 /* After a pod's containers have ended for good: unprepare the claims that no other pod uses. */

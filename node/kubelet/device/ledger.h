@@ -14,16 +14,16 @@
 
 #define LEDGER_NO_NUMA_NODE "-1"
 
-/* One resource of one container. */
+/* A container's request for `n` devices of one resource. */
 struct device_need {
     const struct val *pod, *container;
     const char *resource;
     int64_t n;
 };
 
-/* Lists of IDs. */
+/* The devices that can fill a request, as lists of IDs. */
 struct device_offer {
-    struct val *kept; /* from the pod's init containers; at most as many as are needed */
+    struct val *kept; /* those to reuse from the pod's init containers, at most as many as needed */
     struct val *free;
 };
 
@@ -37,8 +37,8 @@ struct val *ledger_entry(struct arena *a, const struct device_need *need, const 
                          const struct val *devices, struct slice answer);
 /* The IDs of an entry, each once. */
 struct val *ledger_ids(struct arena *a, const struct val *entry);
-/* Add an entry's answer to a map like it, without what that has already.
- * Returns false if the answer is malformed. */
+/* Merge the plugin's answer in `entry`, with its variables, mounts and devices, into `extras`. What
+ * `extras` has already is kept. Returns false if the answer is malformed. */
 MUST_CHECK bool ledger_add_answer(struct arena *a, const struct val *entry, struct val *extras);
 
 struct val *device_healthy_ids(struct arena *a, const struct val *devices);

@@ -11,8 +11,8 @@
 #include "api/kube/rpc/rpc.h"
 
 #define RPC_SERVER_CONNECTIONS_MAX 128u /* further clients wait */
-#define RPC_SERVER_CALLS_MAX 64u        /* at a time; over: ResourceExhausted */
-#define RPC_REQUEST_BYTES_MAX 65536u    /* over: ResourceExhausted */
+#define RPC_SERVER_CALLS_MAX 64u        /* further concurrent calls get ResourceExhausted */
+#define RPC_REQUEST_BYTES_MAX 65536u    /* a larger request gets ResourceExhausted */
 
 struct rpc_server; /* opaque */
 
@@ -22,11 +22,11 @@ struct rpc_served {
     struct task *task;
     const struct val *request;
     /* Private. */
-    struct grpc_call *call; /* ref */
+    struct grpc_call *call; /* a counted reference */
     const struct rpc_handler *handler;
 };
 
-/* Zeroed, it is a success. */
+/* The status with which a call ends. A zeroed one is a success. */
 struct rpc_end {
     enum grpc_code code;
     const char *text;
@@ -44,7 +44,7 @@ struct rpc_handler {
 struct rpc_server_config {
     struct loop *loop;
     struct task_pool *tasks;
-    const char *path; /* replaces a file of that name */
+    const char *path; /* the socket's path; an existing file there is replaced */
     const struct rpc_handler *handlers;
     void *arg;
 };
@@ -53,8 +53,8 @@ struct rpc_server_config {
 MUST_CHECK const char *rpc_server_open(struct arena *a, const struct rpc_server_config *config,
                                        struct rpc_server **out);
 void rpc_served_send(struct rpc_served *call, const struct val *reply);
-/* Sleep that long, and further while the client is behind. Returns false when it has left, or when
- * the pool stops. */
+/* Sleep for `pause_ms`, and longer while the client has not read the earlier replies. Returns false
+ * when the client has left, or when the task pool stops. */
 bool rpc_served_pause(struct rpc_served *call, uint64_t pause_ms);
 /* Remove the socket and end all connections. Accepts NULL. */
 void rpc_server_close(struct task *task, struct rpc_server *server);

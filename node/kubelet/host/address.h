@@ -9,22 +9,24 @@
 
 #include "base/ip.h"
 
-/* It has the name servers behind the local stub of systemd-resolved. */
+/* This file lists the real name servers behind the local stub of systemd-resolved. */
 #define HOST_RESOLVED_FILE "/run/systemd/resolve/resolv.conf"
 
 /* An address under which other hosts reach this one, or else a bridge's, or else loopback. */
 const char *host_address(struct arena *a, bool ipv6);
-/* `address` while the default route's interface has it or no other, and while there is no such
- * route. Else that interface's address of the same family. */
+/* Returns the address that a node should use now, if it has used `address` so far. That is
+ * `address` itself, unless the default route's interface lacks it and has another one of the same
+ * family. */
 const char *host_address_after(struct arena *a, const char *address);
 /* The main address of each link in each family: not one that was added later, as a virtual IP is,
  * nor one on a loopback or dummy link. NULL-terminated; may be NULL. */
 const char *const *host_main_addresses(struct arena *a);
 /* The name of the interface that has an address; NULL when there is none. */
 const char *host_interface_of(struct arena *a, const char *address);
-/* Whether an interface has it, and it may be chosen. */
+/* Whether an interface has the address, and it is not an unstable IPv6 address, such as a temporary
+ * one. */
 bool host_has_stable_address(struct arena *a, const char *address);
-/* Whether the default route's interface has it. */
+/* Whether the address is on the interface of the default route. */
 bool host_is_outward(struct arena *a, const char *address);
 /* The address of the other family on the same interface; NULL when there is none. */
 const char *host_address_beside(struct arena *a, const char *address);
@@ -37,7 +39,7 @@ bool host_segment_of(struct arena *a, const char *address, struct cidr *out);
 
 enum host_use_kind {
     HOST_USE_VITAL,  /* a subnet of the default route's interface, its router, or a name server */
-    HOST_USE_SUBNET, /* of another interface */
+    HOST_USE_SUBNET, /* a subnet of another interface */
     HOST_USE_OTHER,  /* a single address of another interface, or the target of an IPv4 route */
 };
 

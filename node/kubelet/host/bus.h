@@ -16,7 +16,8 @@
 #define BUS_SYSTEMD "org.freedesktop.systemd1", "/org/freedesktop/systemd1"
 #define BUS_SYSTEMD_MANAGER "org.freedesktop.systemd1.Manager"
 #define BUS_PROPERTIES "org.freedesktop.DBus.Properties"
-#define BUS_SILENCE_MS 25000u /* while a call waits for its answer; then it fails */
+/* A call fails if the bus is silent for this long while it waits for its answer. */
+#define BUS_SILENCE_MS 25000u
 
 /* clang-format off */
 #define BUS_EACH_FUNCTION(F) \
@@ -33,8 +34,8 @@ struct bus {
     struct task *task;
     struct arena *a;
     sd_bus *link;          /* owned */
-    sd_bus_slot *call;     /* owned: the one that is running */
-    sd_bus_message *reply; /* owned: to the last call */
+    sd_bus_slot *call;     /* owned: the method call that is in progress */
+    sd_bus_message *reply; /* owned: the reply to the last call */
     bool answered;
 };
 
@@ -44,14 +45,16 @@ MUST_CHECK const char *bus_open(struct bus *bus, struct task *task, struct arena
                                 const char *address);
 void bus_close(struct bus *bus);
 
-/* The error in a result of sd-bus. */
+/* Returns the text for a negative result of an sd-bus function. */
 const char *bus_error(const struct bus *bus, int result);
 /* Serve the connection until *flag has the wanted value. */
 MUST_CHECK const char *bus_await(struct bus *bus, const bool *flag, bool wanted,
                                  uint64_t silence_max_ms);
-/* The callback of each call. Its argument is the bus, and its slot is `call`. */
+/* Pass this as the callback of each asynchronous call, with the bus as its argument and &bus->call
+ * as its slot. */
 int bus_on_reply(sd_bus_message *message, void *arg, sd_bus_error *error);
-/* `started` is the result of starting the call. An error that is answered becomes the error. */
+/* Wait for the reply to a call. `started` is what sd-bus returned when the call was started. If the
+ * reply is a D-Bus error, its text is returned. */
 MUST_CHECK const char *bus_await_reply(struct bus *bus, int started);
 /* Whether the last call was answered with this error. */
 bool bus_has_error(const struct bus *bus, const char *name);

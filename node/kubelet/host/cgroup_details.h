@@ -15,7 +15,7 @@ struct cgroup_io {
     int64_t read_bytes, written_bytes, n_reads, n_writes;
 };
 
-#define PRESSURE_N_SPANS 3u /* the last 10, 60 and 300 seconds */
+#define PRESSURE_N_SPANS 3u /* the averages over 10, 60 and 300 seconds */
 
 /* For how long tasks have waited for a resource. */
 struct cgroup_stall {
@@ -24,7 +24,9 @@ struct cgroup_stall {
 };
 
 struct cgroup_pressure {
-    struct cgroup_stall some, full; /* at least one task; all of them at once */
+    /* `some` is the time in which at least one task was stalled, and `full` the time in which all
+     * were. */
+    struct cgroup_stall some, full;
 };
 
 struct cgroup_pressures {
@@ -40,26 +42,27 @@ struct cgroup_details {
     int64_t quota_us, n_periods, n_throttled_periods, throttled_ns; /* -1 without a CPU limit */
     int64_t cache_bytes, mapped_bytes, active_file_bytes, inactive_file_bytes;
     int64_t kernel_bytes, swap_bytes, peak_bytes;
-    int64_t limit_bytes, swap_limit_bytes, reserved_bytes; /* 0: none */
+    int64_t limit_bytes, swap_limit_bytes, reserved_bytes; /* 0 if it is not set */
     int64_t n_limit_hits, n_oom_kills;
     int64_t n_processes, n_threads;
-    int64_t threads_max; /* 0: none */
+    int64_t threads_max; /* 0 if there is no limit */
     struct cgroup_pressures pressures;
     struct cgroup_io *io;
 };
 
-/* `group` is "/" for the machine. It may block. */
+/* Read the details of a control group, which is "/" for the whole machine. It may block. */
 struct cgroup_details cgroups_details(const struct kubelet *k, struct arena *a, const char *group);
 /* The same for the group of the container `id`, whatever the runtime has called it. */
 struct cgroup_details cgroups_container_details(const struct kubelet *k, struct arena *a,
                                                 const char *pod_group, const char *id);
-/* Only the pressures. `group` may be NULL. */
+/* Read only the pressure stall information of a group. `group` may be NULL. */
 struct cgroup_pressures cgroups_pressures(const struct kubelet *k, struct arena *a,
                                           const char *group);
 /* The group of the container `id`; NULL if it has none. It may block. */
 const char *cgroups_find_container(const struct kubelet *k, struct arena *a, const char *pod_group,
                                    const char *id);
-/* What containerd or CRI-O calls that group. It need not exist any more. */
+/* Returns the name that containerd or CRI-O gives the group of the container `id`, without checking
+ * that it exists. */
 const char *cgroups_of_container(const struct kubelet *k, struct arena *a, const char *pod_group,
                                  const char *id);
 

@@ -15,24 +15,28 @@ struct cgroup_limits {
     int64_t cpu_quota_us, cpu_period_us;
     int64_t memory_bytes;
     int64_t n_processes;
-    struct memory_bounds
-        bounds;   /* on v2; 0 stays as the group has it, and a negative one is lifted */
-    bool partial; /* what is 0 stays as the group has it; there is no quota */
+    /* `bounds` applies only on cgroup v2. A bound of 0 leaves the group's setting unchanged, and a
+     * negative one removes it. */
+    struct memory_bounds bounds;
+    /* With `partial`, a limit of 0 leaves the group's setting unchanged instead of removing it, and
+     * no CPU quota is set. */
+    bool partial;
 };
 
-/* As systemd's D-Bus interface has it. UINT64_MAX is no limit. */
+/* A limit as a property of a systemd unit, for D-Bus. The value UINT64_MAX means no limit. */
 struct cgroup_property {
     struct cgroup_property *next;
     const char *name;
     uint64_t value;
 };
 
-/* CPU and memory. A pod has a limit if it sets one itself, or if each container does. */
+/* Compute the CPU and memory settings of a pod's group. The pod has a limit if it sets one itself,
+ * or if each container does. */
 struct cgroup_limits cgroup_limits_of_pod(struct arena *a, const struct val *pod,
                                           int64_t cpu_period_us);
 /* A map from a group's files to their texts, in the order of writing. */
 struct val *cgroup_files(struct arena *a, const struct cgroup_limits *limits, bool v2);
-/* The same as the properties of a unit. */
+/* Returns the same limits as properties of a systemd unit. */
 struct cgroup_property *cgroup_properties(struct arena *a, const struct cgroup_limits *limits,
                                           bool v2);
 /* "/a/b-c" as systemd nests it: "/a.slice/a-b_c.slice". */

@@ -11,28 +11,32 @@
 #include "api/kube/object/val.h"
 
 struct node_config {
-    struct val *config;             /* val_int(config, "maxPods"), val_str(config, "podLogsDir") */
-    const char *name;               /* of the Node */
-    const char *version;            /* of this program, as the Node reports it */
-    const char *root_dir;           /* absolute: /var/lib/kubelet */
+    struct val *config;   /* the KubeletConfiguration, read as in val_int(config, "maxPods") */
+    const char *name;     /* the Node's name */
+    const char *version;  /* this program's version, as the Node reports it */
+    const char *root_dir; /* absolute: /var/lib/kubelet */
     const char *const *node_ips;    /* --node-ip; may be NULL */
     const char *const *public_ips;  /* --node-external-ip; may be NULL */
     const struct val *labels;       /* --node-labels; may be NULL */
     const struct kube_gates *gates; /* see api/kube/schema/gates.h; may be NULL */
     bool external_cloud;            /* --cloud-provider=external */
-    const char *cluster;            /* a label for new sandboxes; may be NULL */
-    bool refuses_foreign_pods;      /* do not start beside a sandbox without that label */
-    bool halts_pods;                /* at a shutdown of the host; see housekeeping/halt.h */
-    bool registers_again;           /* after the Node was deleted */
-    bool enforces_policies;         /* containers wait for their NetworkPolicy: run/isolation.h */
+    const char *cluster; /* the value of CRI_LABEL_CLUSTER on new sandboxes; may be NULL */
+    /* The kubelet refuses to start if the runtime has a sandbox without that label. */
+    bool refuses_foreign_pods;
+    bool halts_pods;        /* stop the pods when the host shuts down; see housekeeping/halt.h */
+    bool registers_again;   /* register the Node again if it is deleted */
+    bool enforces_policies; /* containers wait for their NetworkPolicy: run/isolation.h */
     const struct image_provider *image_providers; /* see pod/provider.h; may be NULL */
-    const char *const
-        *docker_files; /* logins for all pods, beside those in root_dir; may be NULL */
-    /* Optional: which address a node without a fixed one takes after `address`. */
+    /* Further Docker configuration files with registry logins for all pods, beside those in
+     * root_dir. It may be NULL. */
+    const char *const *docker_files;
+    /* Optional: returns the address that a node without --node-ip should use now, if it has used
+     * `address` so far. The default is host_address_after. */
     const char *(*address_after)(void *arg, struct arena *a, const char *address);
     void *address_arg;
     struct runtime_care *runtime_care; /* see run/runtime_care.h; may be NULL */
-    /* Optional: stop, and start again with the same settings. */
+    /* Optional: asks the program to stop the kubelet, and to start it again with the same
+     * settings. */
     void (*start_over)(void *arg, const char *reason);
     void *start_over_arg;
 };
@@ -42,30 +46,30 @@ enum setting_kind {
     SETTING_SWITCH,
     SETTING_NUMBER,
     SETTING_COUNT,    /* a number for which 0 stands for the default */
-    SETTING_FRACTION, /* above 0, and at most 1; without a flag */
+    SETTING_FRACTION, /* a number above 0 and at most 1; it cannot be set by a flag */
     SETTING_DURATION, /* "0s" stands for the default */
-    SETTING_LIST,     /* of strings */
-    SETTING_NUMBERS,  /* a list, without a flag */
-    SETTING_MAP,      /* of strings */
+    SETTING_LIST,     /* a list of strings */
+    SETTING_NUMBERS,  /* a list of numbers; it cannot be set by a flag */
+    SETTING_MAP,      /* a map of strings */
     SETTING_HEADERS,  /* a map of lists of strings */
     SETTING_TAINTS,
-    SETTING_RECORDS, /* a list of maps, without a flag */
+    SETTING_RECORDS, /* a list of maps; it cannot be set by a flag */
 };
 
 struct setting {
-    const char *path; /* in a KubeletConfiguration */
+    const char *path; /* the field's path in a KubeletConfiguration */
     const char *flag; /* may be NULL */
     enum setting_kind kind;
-    const char *preset; /* as the flag would spell it; may be NULL */
+    const char *preset; /* the default, as the flag would spell it; may be NULL */
     bool fixed;         /* any other value than the preset is refused */
 };
 
 extern const struct setting node_config_fields[]; /* the last row has no path */
 
-/* Lists of the paths of fields that were passed over. */
+/* The fields of a configuration that were ignored, as lists of their paths. */
 struct config_remarks {
-    struct val *unused;  /* upstream's, without effect here */
-    struct val *unknown; /* perhaps misspelt */
+    struct val *unused;  /* fields of upstream's kubelet that have no effect here */
+    struct val *unknown; /* fields that no kubelet has, perhaps misspelt */
 };
 
 /* The duration at `path`. */

@@ -17,9 +17,10 @@ enum node_pressure { PRESSURE_MEMORY, PRESSURE_DISK, PRESSURE_PID, N_PRESSURES }
 struct node_facts {
     const char *ips[3]; /* one or two, then NULL; they point into `ip_texts` */
     char ip_texts[2][INET6_ADDRSTRLEN];
-    bool ip_follows_host[2]; /* --node-ip does not name it */
+    /* Whether each of `ips` changes with the host's address, because --node-ip does not fix it. */
+    bool ip_follows_host[2];
     int64_t memory_bytes, swap_bytes;
-    int64_t huge_pages_bytes; /* set aside, of memory_bytes */
+    int64_t huge_pages_bytes; /* the part of memory_bytes that is set aside as huge pages */
     int64_t n_cpus;
     int64_t boot_time_us;
     struct val *capacity, *allocatable; /* resource lists, with hugepages-* for each page size */
@@ -44,7 +45,8 @@ struct node_facts {
     const struct val *devices;
 };
 
-/* Fill the fields of the first group. Returns NULL, or why this machine cannot be a node. */
+/* Fill the fields that describe the machine, from `ips` to `cgroup_v2`. Returns NULL, or why this
+ * machine cannot be a node. */
 MUST_CHECK const char *node_facts_read(struct arena *a, const struct node_config *settings,
                                        struct node_facts *facts);
 /* Look at the host's addresses again, or at those that a cloud's controller has given the Node.

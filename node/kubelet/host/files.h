@@ -18,12 +18,13 @@
 
 /* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
 struct val *host_list(struct arena *a, const char *path);
-/* It does not enter the mount, so the loop may ask this about a volume. */
+/* Whether the path is a mount point. It does not enter the mount and so cannot hang, which lets the
+ * event loop ask this about a volume. */
 bool host_is_mount(const char *path);
 /* The mounts of tmpfs and hugetlbfs, for host_open_own. */
 const struct val *host_memory_mounts(struct arena *a);
-/* An O_PATH descriptor of a directory that is no mount, or is one in memory. Any other mount may
- * hang: its file system gets no request, and the result is -1 with EXDEV. */
+/* Open a directory with O_PATH, if it is no mount point or is one of `memory_mounts`. Any other
+ * mount may hang, so its file system gets no request, and the result is -1 with EXDEV. */
 int host_open_own(struct arena *a, const char *path, const struct val *memory_mounts);
 /* Whether the mount that holds a resolved path has an option, by the text of a mountinfo file. */
 bool host_mount_has_option(struct arena *a, const char *mounts, const char *path,
@@ -32,9 +33,11 @@ bool host_has_selinux(void);
 /* Undo all mounts at exactly this path. */
 MUST_CHECK const char *host_unmount(struct arena *a, const char *path);
 
-/* Remove a tree. An absent one is no failure. A mount within it is one, and keeps its content. */
+/* Remove a tree. It is no error if the tree is absent. A mount within the tree is an error, and its
+ * content is kept. */
 MUST_CHECK const char *host_remove_tree(struct arena *a, const char *path);
-/* The failure that host_remove_tree would have because of a mount, or of a part that it cannot read. */
+/* Without removing anything, return the error that host_remove_tree would give because of a mount
+ * or an unreadable part. */
 MUST_CHECK const char *host_check_removal(struct arena *a, const char *path);
 struct host_usage {
     int64_t bytes, inodes;
@@ -42,10 +45,11 @@ struct host_usage {
 struct disk_stats {
     bool has_size, has_used;
     bool is_partial;              /* a walk has failed, so `used` is only a lower bound */
-    struct host_usage size, free; /* of the whole file system */
+    struct host_usage size, free; /* the size and free space of the whole file system */
     struct host_usage used;
 };
-/* After a failure, *out has what the walk could reach. */
+/* Measure the bytes and inodes that a tree uses. After a failure, *out has what the walk could
+ * reach. */
 MUST_CHECK const char *host_tree_usage(struct arena *a, const char *path, struct host_usage *out);
 /* Give a tree to a group, as fsGroup asks. After a failure the top directory lacks the setgid bit,
  * so that OnRootMismatch does not take the tree for done. *may_retry is always set: it is true
@@ -55,12 +59,14 @@ MUST_CHECK const char *host_share_tree(struct arena *a, const char *path, gid_t 
 
 /* Run `work` on another thread, and suspend until it has returned. */
 void host_offload(struct task *task, void (*work)(void *arg), void *arg);
-/* The same for a function of a path, and for host_remove_tree. */
+/* host_aside runs such a function on another thread, as host_offload does. host_remove_tree_aside
+ * does that with host_remove_tree. */
 typedef const char *host_path_fn(struct arena *a, const char *path);
 MUST_CHECK const char *host_aside(struct task *task, struct arena *a, host_path_fn *work,
                                   const char *path);
 MUST_CHECK const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path);
-/* Replace a file for root alone, durably and whole or not at all. One task at a time for a path. */
+/* Replace a file atomically and durably, with a mode that lets only root read it. Only one task at
+ * a time may save a given path. */
 MUST_CHECK const char *host_save(struct task *task, struct arena *a, const char *path,
                                  const char *text);
 /* Run a program from PATH and suspend until it has ended. A failure's text has its output. */

@@ -16,7 +16,7 @@ struct logind; /* opaque */
 MUST_CHECK const char *logind_open(struct task *task, struct arena *a, struct logind **out);
 void logind_close(struct logind **logind);
 
-/* How long logind waits for a lock. */
+/* Ask for how long logind lets an inhibitor lock delay a shutdown. */
 MUST_CHECK const char *logind_delay_max(struct logind *logind, uint64_t *us);
 /* Have logind read its configuration again. */
 MUST_CHECK const char *logind_reload(struct logind *logind);

@@ -13,7 +13,7 @@
 /* The plugin behind one socket. */
 struct plugin {
     const char *socket, *name, *endpoint;
-    int64_t made_us;                /* the socket's time */
+    int64_t made_us;                /* the timestamp of the socket file */
     const struct plugin_kind *kind; /* NULL: the plugin was refused */
     size_t version;                 /* an index of kind->versions */
     const struct val *details;      /* from kind->greet; may be NULL */
@@ -21,11 +21,14 @@ struct plugin {
 
 struct plugin_kind {
     const char *type;
-    const char *const *versions; /* their beginnings, the preferred one first; ends with NULL */
+    /* Prefixes of the supported API versions, with the preferred one first. The list ends with
+     * NULL. */
+    const char *const *versions;
     /* Accept a plugin, or return an error and be asked again later. May be NULL. */
     const char *(*greet)(struct kubelet *k, struct task *task, struct arena *a,
                          struct plugin *plugin);
-    /* After each look at the sockets. Returns the milliseconds within which it wants the next. */
+    /* Called after each scan of the registry's sockets. Returns the milliseconds within which it
+     * wants to be called again. */
     uint64_t (*settle)(struct kubelet *k, struct task *task, struct arena *a, bool changed);
 };
 
@@ -45,13 +48,15 @@ void plugins_wake(struct kubelet *k);
 /* Whether the sockets that were there at the start have answered, or have had 10 seconds for it.
  * Until then a missing plugin may only be slow. */
 bool plugins_are_known(const struct kubelet *k);
-/* Whether such a plugin has told its name, and is not among those of plugins_of yet. */
+/* Whether a plugin of this kind and name is in the middle of its registration, and so is not yet
+ * among those of plugins_of. */
 bool plugin_is_being_greeted(const struct kubelet *k, const struct plugin_kind *kind,
                              const char *name);
 /* Copies of the plugins of one kind. */
 struct plugin_list plugins_of(const struct kubelet *k, struct arena *a,
                               const struct plugin_kind *kind);
-/* During an upgrade two sockets may have one name. The newer one counts. NULL: there is none. */
+/* Find a plugin by its name, or return NULL. During an upgrade two sockets may have one name, and
+ * then the newer one counts. */
 const struct plugin *plugin_named(struct plugin_list plugins, const char *name);
 /* One call on a connection of its own. */
 struct rpc_result plugin_call(struct kubelet *k, struct task *task, struct arena *a,

@@ -10,8 +10,8 @@
 
 #include "controllers/frame/reserved.h"
 
-/* Add those in a table such as /proc/net/tcp to `*list`, which then has the last one first.
- * `protocol` is "TCP" or "UDP". False when the table cannot be read. */
+/* Prepend the listening sockets in a kernel table such as /proc/net/tcp to `*list`. `protocol` is
+ * "TCP" or "UDP". Returns false when the table cannot be read. */
 bool host_read_sockets(struct arena *a, const char *path, const char *protocol,
                        const struct reserved_port **list);
 

@@ -11,24 +11,29 @@
 
 #include "node/kubelet/kubelet.h"
 
-/* Each pod has its own grace period, up to these. */
+/* Each pod gets its own grace period, but an ordinary or a critical pod gets at most these
+ * seconds. */
 #define HALT_ORDINARY_S 45
 #define HALT_CRITICAL_S 10
-#define HALT_SLACK_S 5 /* after each of them, for kills, sandboxes and statuses */
+/* Extra time after each of the two periods, for killing containers, stopping sandboxes and writing
+ * statuses. */
+#define HALT_SLACK_S 5
 
 /* What decides a pod's place in the order. */
 struct halt_rank {
     int64_t priority;
     bool is_critical;
-    bool is_privileged; /* as drivers and most servers of storage have to be */
-    bool needs_server;  /* see node_volumes_need_server */
+    bool is_privileged; /* it may then be a storage driver or server, which need privileges */
+    bool needs_server;  /* it has a CSI or NFS volume, which another pod may be serving */
 };
 
 struct halt_rank halt_rank_of(const struct kubelet *k, struct arena *a, const struct val *pod);
-/* Whether `pod` has to run until the volumes of `user` are released. It has no cycles. */
+/* Whether `pod` may be serving a volume of `user`, and so has to run until those volumes are
+ * released. The relation has no cycles, so the pods cannot wait for each other forever. */
 bool halt_may_serve(struct halt_rank pod, struct halt_rank user);
 
-/* The kubelet starts no container afterwards, so the caller has to stop it. */
+/* Stop all pods in that order. The kubelet starts no container afterwards, so the caller has to
+ * stop the kubelet. */
 void halt_pods(struct kubelet *k, struct task *task);
 
 #endif

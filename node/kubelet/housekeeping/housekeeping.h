@@ -19,22 +19,28 @@
 
 /* What one of the two tasks of eviction knows. Each sees only its own signals. */
 struct pressure_watch {
-    bool of_disks; /* else of memory and processes */
+    bool of_disks; /* true: it watches the disks; false: memory and process IDs */
     struct thresholds thresholds;
-    struct dict evicted; /* owned: UIDs, since a threshold has been overdue */
+    /* `evicted` owns the UIDs of the pods that were evicted during the present pressure. They are
+     * not chosen again, because a pod that outlives its eviction would free nothing. */
+    struct dict evicted;
 };
 
 struct node_housekeeping {
     struct periodic tasks[HOUSEKEEPING_TASKS];
     struct pressure_watch memory, disks;
-    struct task_semaphore disk_surveys; /* for clients of the node's API */
-    struct dict image_uses;   /* by ID; its arena is owned, and NULL before the first look */
-    struct dict cpu_samples;  /* owned: by group or container, for rates */
-    char *image_directory;    /* owned; NULL until the runtime has named it */
-    struct dict claim_probes; /* owned: by path */
+    /* Limits how many requests to the node's API measure the disks at once. */
+    struct task_semaphore disk_surveys;
+    /* When each image was last used, by its ID. The dict's arena is owned, and is NULL before the
+     * first check. */
+    struct dict image_uses;
+    struct dict cpu_samples; /* owned: the last CPU reading of each group or container, for rates */
+    char *image_directory;   /* owned; NULL until the runtime has named it */
+    struct dict claim_probes;          /* owned: the measurements of persistent volumes, by path */
     struct image_folder *image_folder; /* owned; may be NULL */
     uint64_t logind_pause_ms;
-    /* Frees what has to go before any image or pod, if the disk is short. May be NULL. */
+    /* Optional: called when the disk is short, before any image is removed or pod evicted. It frees
+     * data that is worth less, such as the kept folders of deleted volumes. */
     void (*give_way)(void *arg, struct task *task);
     void *give_way_arg;
 };
@@ -56,9 +62,11 @@ struct claim_usage {
     struct disk_stats disk;
     int64_t time_us;
 };
-/* Begin to measure a persistent volume, or to ask its driver if that is due. Returns its key. */
+/* Begin to measure a persistent volume in the background. A CSI driver is asked only if its last
+ * answer is old enough. Returns the key for claim_usage_await. */
 const char *claim_usage_ask(struct kubelet *k, struct arena *a, const struct volume_state *volume);
-/* Wait for a limited time, and give the last answer; zeros without a recent one. */
+/* Wait a limited time for that measurement, and return the latest result. It is all zeros if there
+ * is no recent one. */
 struct claim_usage claim_usage_await(struct kubelet *k, struct task *task, const char *key);
 void claim_usage_forget_old(struct kubelet *k);
 

@@ -15,12 +15,14 @@
 
 #include "api/kube/object/val.h"
 
-#define IMAGE_INDEX_BYTES_MAX ((size_t)4 << 20) /* of index.json or manifest.json; over: an error */
+/* An archive whose index.json or manifest.json is larger than this is refused. */
+#define IMAGE_INDEX_BYTES_MAX ((size_t)4 << 20)
 #define IMAGE_ARCHIVE_REFUSED "the copy was not taken"
 
 struct image_archive_io {
     ssize_t (*read)(void *arg, void *data, size_t size); /* as read(2) */
-    bool (*write)(void *arg, struct slice data);         /* false: IMAGE_ARCHIVE_REFUSED */
+    /* If `write` returns false, the copy ends with the error IMAGE_ARCHIVE_REFUSED. */
+    bool (*write)(void *arg, struct slice data);
     void *arg;
 };
 

@@ -14,7 +14,8 @@
 
 #define IMAGE_FOLDER "images" /* in the data directory */
 
-/* After kubelet_start. `path` is borrowed, and need not exist. */
+/* Begin to import the archives in the folder `path`, which is borrowed and need not exist. Call it
+ * after kubelet_start. */
 void image_folder_start(struct kubelet *k, const char *path);
 void image_folder_stop(struct kubelet *k);
 void image_folder_destroy(struct kubelet *k);

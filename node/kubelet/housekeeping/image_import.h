@@ -12,9 +12,9 @@
 #include "node/kubelet/kubelet.h"
 
 struct image_import {
-    struct val *names; /* a list */
+    struct val *names; /* the list of the archive's image names */
     const char *error; /* NULL after a success */
-    bool is_final;     /* the error is the archive's, so another attempt is of no use */
+    bool is_final;     /* the archive itself is faulty, so another attempt is of no use */
 };
 
 /* Suspends until the images can be used, or until *stopping is set. */

@@ -17,7 +17,7 @@ struct val *shutdown_stages(struct arena *a, const struct node_config *settings)
 /* The last stage whose priority is not above the pod's, or else the first. */
 const struct val *shutdown_stage_of(const struct val *stages, const struct val *pod);
 
-/* The argument is the kubelet. */
+/* The periodic task that holds the lock and handles a shutdown. Its argument is the kubelet. */
 periodic_fn housekeeping_shutdown;
 
 #endif

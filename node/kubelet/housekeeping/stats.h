@@ -15,9 +15,10 @@
 enum stats_part {
     STATS_CONTAINERS = 1,
     STATS_NETWORK = 2,
-    STATS_DISK = 4,     /* walks logs and the pods' own volumes */
-    STATS_CLAIMS = 8,   /* persistent volumes; one without a recent answer has no size */
-    STATS_DETAILS = 16, /* of the node and of containers; reads their cgroups */
+    STATS_DISK = 4, /* walks logs and the pods' own volumes */
+    /* Measure persistent volumes. One without a recent measurement is reported without a size. */
+    STATS_CLAIMS = 8,
+    STATS_DETAILS = 16, /* read cgroup_details for the node and the containers */
     STATS_PRESSURES = 32,
     STATS_URGENT = 64, /* the runtime gets only a moment to answer */
 };
@@ -39,13 +40,13 @@ struct link_stats {
 
 struct network_stats {
     bool measured;
-    struct link_stats *links, *main; /* the main one is eth0; may be NULL */
+    struct link_stats *links, *main; /* `main` is eth0, or NULL */
 };
 
 struct container_stats {
     struct container_stats *next;
     const char *name, *id, *image;
-    int64_t seen_s; /* since 1970 */
+    int64_t seen_s; /* when it was measured, in seconds since 1970 */
     struct load_stats load;
     struct cgroup_details details;
     struct disk_stats layer, logs;
@@ -54,16 +55,16 @@ struct container_stats {
 struct volume_stats {
     struct volume_stats *next;
     const char *name;
-    const char *claim; /* NULL: the volume belongs to the pod */
+    const char *claim; /* its PersistentVolumeClaim; NULL for the pod's own volumes */
     struct disk_stats disk;
-    int64_t time_us; /* of the measurement */
+    int64_t time_us; /* when it was measured */
 };
 
 struct pod_stats {
     struct pod_stats *next;
     const char *name, *namespace, *uid;
     const char *group;
-    const char *sandbox_id, *sandbox_image; /* NULL: its network is not measured */
+    const char *sandbox_id, *sandbox_image; /* NULL if the pod's network is not measured */
     struct load_stats load;
     struct network_stats network;
     struct disk_stats storage;          /* ephemeral: layers, logs and its own volumes */
@@ -89,15 +90,18 @@ struct machine_cpus {
  * Returns NULL when the runtime does not answer. */
 struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct arena *a,
                                    unsigned parts, bool (*wanted)(const struct pod_view *pod));
-/* Set the signals of memory and processes. It is cheap, needs no disk, and does not suspend. */
+/* Measure the eviction signals for memory and process IDs. It is cheap, needs no disk, and does not
+ * suspend. */
 void node_stats_levels(const struct kubelet *k, struct arena *a,
                        struct signal_level levels[N_SIGNALS]);
-/* Set the signals of the disks. Returns whether images have a file system of their own. */
+/* Measure the eviction signals for the disks. Returns whether images have a file system of their
+ * own. */
 bool node_stats_disk_levels(const struct kubelet *k, struct task *task,
                             struct signal_level levels[N_SIGNALS]);
 /* The file system of a path, which may be NULL. It blocks, and may run on any thread. */
 struct disk_stats node_stats_of_disk(const char *path);
-/* Of the processors that are online. `sysfs` is where that is mounted. */
+/* Count the cores and sockets of the processors that are online. `sysfs` is the path at which sysfs
+ * is mounted. */
 struct machine_cpus node_stats_count_cpus(struct arena *a, const char *sysfs);
 /* Ask the runtime where it keeps images. */
 struct cri_disk node_stats_find_images(struct kubelet *k, struct task *task, struct arena *a);

@@ -9,10 +9,11 @@
 
 #include "node/kubelet/host/facts.h"
 
-/* In the order in which they are relieved. */
+/* If several signals are over their thresholds, the earliest in this list is handled first. */
 enum eviction_signal {
     SIGNAL_MEMORY,
-    SIGNAL_POD_MEMORY, /* of the group of all pods; it has the thresholds of SIGNAL_MEMORY */
+    /* The memory of the cgroup of all pods. It uses the thresholds of SIGNAL_MEMORY. */
+    SIGNAL_POD_MEMORY,
     SIGNAL_NODE_BYTES,
     SIGNAL_NODE_INODES,
     SIGNAL_IMAGE_BYTES,
@@ -22,8 +23,8 @@ enum eviction_signal {
 };
 
 struct signal_facts {
-    const char *name;     /* in the configuration */
-    const char *resource; /* in messages, and in a pod's requests */
+    const char *name;     /* the signal's name in the configuration */
+    const char *resource; /* its name in messages, and in a pod's requests */
     enum node_pressure pressure;
 };
 extern const struct signal_facts eviction_signals[N_SIGNALS];
@@ -39,7 +40,9 @@ struct threshold {
     enum eviction_signal signal;
     bool hard;
     struct threshold_amount limit;
-    struct threshold_amount reclaim; /* beyond the limit, before an overdue threshold is relieved */
+    /* evictionMinimumReclaim: once evictions have begun, they go on until this much more than the
+     * limit is available. */
+    struct threshold_amount reclaim;
     uint64_t grace_ms;
     bool met, overdue;
     uint64_t met_since_ms;
@@ -62,13 +65,13 @@ struct eviction_candidate {
     int64_t excess; /* usage less request */
 };
 
-/* Give a configuration without defaults the thresholds of the built-in `small-hosts`, wherever it
- * would get upstream's. */
+/* For the built-in `small-hosts`: set its lower thresholds for free disk space, wherever the
+ * configuration would otherwise get upstream's defaults. Call it before the defaults are added. */
 void thresholds_default_for_small_hosts(struct arena *a, struct val *config);
 /* Read the eviction fields of a defaulted configuration. Returns NULL, or what is wrong. */
 MUST_CHECK const char *thresholds_parse(struct arena *a, const struct val *config,
                                         struct thresholds *out);
-/* The same for a configuration that has been checked. */
+/* Like thresholds_parse, for a configuration that is known to be valid. */
 struct thresholds thresholds_of(const struct val *config);
 int64_t threshold_value(struct threshold_amount amount, int64_t capacity);
 /* The hard limit of a signal; 0 without one. */
@@ -76,11 +79,13 @@ int64_t thresholds_hard(const struct thresholds *t, enum eviction_signal signal,
 /* A warning about the first threshold of a disk that is near or met; NULL if there is none. */
 const char *thresholds_disk_warning(struct arena *a, const struct thresholds *t,
                                     const struct signal_level levels[N_SIGNALS]);
-/* Take one measurement and set `pressure`. Returns the threshold to relieve now, or NULL. */
+/* Update the thresholds with one measurement, and set the node's `pressure` conditions. Returns the
+ * threshold for which something has to be freed now, or NULL. */
 const struct threshold *thresholds_step(struct thresholds *t,
                                         const struct signal_level levels[N_SIGNALS],
                                         uint64_t now_ms, bool pressure[N_PRESSURES]);
-/* Whether `x` is evicted before `y`: over its request, of lower priority, further over. */
+/* Whether `x` is evicted before `y`. Pods that use more than their request go first, then those of
+ * lower priority, and then those further above their request. */
 bool eviction_precedes(struct eviction_candidate x, struct eviction_candidate y);
 
 #endif

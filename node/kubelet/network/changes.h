@@ -16,7 +16,7 @@ struct network_changes {
     const struct pod_network_config *config;
     struct netlink_events *events; /* owned */
     struct netlink_alarm alarm;
-    unsigned tunnel; /* the index of its link; 0: none has been seen */
+    unsigned tunnel; /* the interface index of the VXLAN link; 0 if none has been seen */
 };
 
 /* Call `changed` once for each burst, and when announcements were lost. It must not suspend.

@@ -18,14 +18,15 @@ struct cni_folder; /* opaque */
  * changes, and when cni_folder_write has work. */
 struct cni_folder *cni_folder_start(const struct pod_network_config *config, struct kubelet *k,
                                     void (*changed)(void *arg), void *arg);
-/* After the pool's tasks have returned. */
+/* Call it after the pool's tasks have returned. */
 void cni_folder_destroy(struct cni_folder **folder);
 /* NULL, or why pods may have no network. It is valid until the caller suspends. */
 const char *cni_folder_error(const struct cni_folder *folder);
 /* Give Pintle's file a list of the Node's ranges and the pods' MTU. It may suspend. */
 MUST_CHECK const char *cni_folder_write(struct cni_folder *folder, struct task *task,
                                         struct arena *a, const struct val *ranges, int mtu);
-/* Remove Pintle's file and the leases, after the last pod. */
+/* Remove Pintle's CNI file and the address leases of its IPAM plugin. Call it after the last pod
+ * has ended. */
 void cni_folder_remove(const struct pod_network_config *config, struct kubelet *k,
                        struct task *task, struct arena *a);
 

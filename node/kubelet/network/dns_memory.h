@@ -12,9 +12,11 @@
 #define DNS_MEMORY_ADDRESSES "pintle-dns-addresses.json"
 #define DNS_MEMORY_CUSTOM "pintle-dns-custom.json"
 
-/* The result is for free(), and NULL when there is none. */
+/* Load the saved file `name`. The caller releases the result with free(). It is NULL when there is
+ * no such file. */
 struct val *dns_memory_load(const struct kubelet *k, const char *name);
-/* It suspends. An empty `content` removes the file. A failure is logged. */
+/* Save `content` in the file `name`, or remove the file if `content` is empty. It suspends. A
+ * failure is logged. */
 void dns_memory_save(const struct kubelet *k, struct task *task, struct arena *a, const char *name,
                      const struct val *content);
 void dns_memory_remove(const struct kubelet *k, struct arena *a);

@@ -10,31 +10,36 @@
 
 #include "controllers/frame/objects.h"
 
-#define DNS_METRICS_PORT 10153 /* of the node's server; 9153 stays free for a CoreDNS */
-#define DNS_PLAN_MARGIN_S 300  /* for a sandbox that is being made when the address changes */
+/* The metrics port of the node's name server. The usual 9153 stays free for a CoreDNS. */
+#define DNS_METRICS_PORT 10153
+/* A former DNS address counts as handed out for this long after the change, because a sandbox that
+ * was being made may still get it. */
+#define DNS_PLAN_MARGIN_S 300
 
 /* What the node's flags and the cluster's record say. */
 struct dns_settings {
-    bool has_service; /* the built-in `kube-dns` */
-    bool is_usual;    /* the built-in `dns-service` */
-    bool has_proxy;   /* the built-in `kube-proxy` */
+    bool has_service; /* the built-in `kube-dns` is on */
+    bool is_usual;    /* the built-in `dns-service` is on */
+    bool has_proxy;   /* the built-in `kube-proxy` is on */
     bool is_default;  /* the kubelet's clusterDNS was not given */
-    bool is_used;     /* clusterDNS has an address of the node's server */
+    bool is_used;     /* clusterDNS names an address of the node's name server */
 };
 
 struct dns_facts {
     struct dns_settings settings;
-    const char *const *ranges; /* of all pods */
+    const char *const *ranges; /* the cluster's pod CIDRs */
     bool connects_pods;        /* the built-in network runs on this node */
-    uint16_t port;             /* of the node's server */
+    uint16_t port;             /* where the node's name server listens */
 
-    const struct val *memory; /* of the last plan, also in an earlier process; may be NULL */
-    const struct val *node;   /* NULL: it is not known yet */
+    const struct val *memory; /* the last dns_plan.memory, kept across restarts; may be NULL */
+    const struct val *node;   /* this host's Node; NULL while it is unknown */
     bool knows_services;
-    const struct val *service; /* kube-dns; may be NULL */
-    struct objects services;   /* all; needed only while the memory has "former" */
+    const struct val *service; /* the Service kube-dns; may be NULL */
+    struct objects services;   /* all Services; needed only while `memory` has "former" */
     int64_t now_s;
-    int64_t oldest_sandbox_s; /* of the running ones; 0: unknown; INT64_MAX: there is none */
+    /* When the oldest running sandbox was created. It is 0 if that is unknown, and INT64_MAX if
+     * none runs. */
+    int64_t oldest_sandbox_s;
 };
 
 struct dns_plan {

@@ -11,10 +11,14 @@
 #include "controllers/client/client.h"
 
 struct dns_service_options {
-    bool is_on;         /* the built-in `kube-dns` */
-    bool is_usual;      /* the built-in `dns-service`: CoreDNS's labels, and a port for metrics */
-    bool may_create;    /* false: the nodes do that, if their pods use it */
-    const char *ranges; /* of Services, with commas; may be NULL */
+    bool is_on; /* the built-in `kube-dns` is on */
+    /* The built-in `dns-service` is on, so the Service gets CoreDNS's labels and a port for
+     * metrics. */
+    bool is_usual;
+    /* Whether this caller may create the Service. If not, the nodes create it when their pods use
+     * it. */
+    bool may_create;
+    const char *ranges; /* the Service CIDRs, separated by commas; may be NULL */
 };
 
 /* Returns NULL, or the error. */

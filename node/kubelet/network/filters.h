@@ -19,11 +19,11 @@
 struct iptables_listing {
     const char *program; /* such as ip6tables-legacy */
     bool ipv6;
-    const char *text; /* of `PROGRAM -S` */
+    const char *text; /* the output of `PROGRAM -S` */
 };
 
 struct filters {
-    const char *chains; /* of `nft list chains` */
+    const char *chains; /* the output of `nft list chains` */
     struct iptables_listing tables[FILTERS_TABLES_MAX];
     size_t n_tables;
 };
@@ -35,14 +35,16 @@ struct filters_need {
 
 /* Whether nftables has the table that iptables-nft or ip6tables-nft calls filter. */
 bool filters_have_iptables(struct arena *a, const char *chains, bool ipv6);
-/* The input of `PROGRAM-restore --noflush` that makes one of the tables as `need` wants it; NULL
- * when it is so. Without the built-in, that removes Pintle's chain. */
+/* Returns the input for `PROGRAM-restore --noflush` that brings `table` into the state that `need`
+ * asks for, or NULL if it is in that state. If the built-in `firewall` is off, that input removes
+ * Pintle's chain. */
 const char *filters_change(struct arena *a, const struct filters *filters,
                            const struct iptables_listing *table, struct filters_need need);
 
 struct filters_advice {
-    const char *name;            /* as in "ufw"; NULL: no filter is known to drop pods' packets */
-    const char *const *commands; /* for a shell of root */
+    /* The firewall that may drop pods' packets, such as "ufw". It is NULL if none is known to. */
+    const char *name;
+    const char *const *commands; /* shell commands for root that let the packets pass */
     const char *remark;          /* what else the administrator has to do; may be NULL */
 };
 

@@ -19,9 +19,9 @@ struct firewall; /* opaque */
 /* The arguments are borrowed. `nodes` is NULL when an add-on connects the pods. */
 struct firewall *firewall_start(const struct pod_network_config *config, struct kubelet *k,
                                 struct follower *nodes);
-/* After a change of the Nodes' addresses. Accepts NULL. */
+/* Have the rules updated after a change of the Nodes' addresses. Accepts NULL. */
 void firewall_wake(struct firewall *firewall);
-/* After the pool's tasks have returned. */
+/* Call it after the pool's tasks have returned. */
 void firewall_destroy(struct firewall **firewall);
 /* Remove the table and the chain, as far as they exist. */
 void firewall_remove(struct task *task, struct arena *a);

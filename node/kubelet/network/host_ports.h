@@ -18,7 +18,7 @@ struct host_ports; /* opaque */
  * changes. */
 struct host_ports *host_ports_start(const struct pod_network_config *config, struct kubelet *k,
                                     void (*changed)(void *arg), void *arg);
-/* After the pool's tasks have returned. */
+/* Call it after the pool's tasks have returned. */
 void host_ports_destroy(struct host_ports **ports);
 /* NULL, or why a port may not work. It is valid until the caller suspends. */
 const char *host_ports_error(const struct host_ports *ports);

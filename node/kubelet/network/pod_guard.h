@@ -18,7 +18,7 @@ struct pod_guard {
     const char *sources[2]; /* this Node's IPv4 and IPv6 address, if the host has it; else NULL */
 };
 
-/* The content of a table of the family inet. */
+/* Returns the rules, as the content of an nftables table of the family inet. */
 const char *pod_guard_rules(struct arena *a, const struct pod_guard *guard);
 
 #endif

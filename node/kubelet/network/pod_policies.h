@@ -15,9 +15,10 @@ struct pod_policies; /* opaque */
 
 /* The arguments are borrowed until pod_policies_destroy. */
 struct pod_policies *pod_policies_start(const struct pod_network_config *config, struct kubelet *k);
-/* Let the name server count as its addresses in the node's pod range. */
+/* Tell NetworkPolicy the name server's present addresses in the node's pod range, so that an
+ * ipBlock with such an address allows DNS. */
 void pod_policies_follow_dns(struct pod_policies *policies, const struct name_rules *names);
-/* After the pool's tasks have returned. */
+/* Call it after the pool's tasks have returned. */
 void pod_policies_destroy(struct pod_policies **policies);
 
 #endif

@@ -16,49 +16,55 @@
 #include "node/netlink/routing.h"
 
 #define POD_TUNNEL_LINK "pintle-vxlan"
-#define POD_TUNNEL_TABLE POD_TUNNEL_LINK /* of nftables */
-/* Of a route with an ExternalIP at either end. The administrator may have made such a route, which
- * is neither replaced nor outranked. */
+#define POD_TUNNEL_TABLE POD_TUNNEL_LINK /* the nftables table that filters the tunnel */
+/* The metric of a route for which either Node's ExternalIP is used. It is high because the
+ * administrator may have made a route to that range, which must be neither replaced nor
+ * outranked. */
 #define POD_ROUTE_YIELDING_METRIC 4096u
 #define POD_ROUTE_PROTOCOL 112u /* marks our routes */
 
 struct pod_route {
     struct pod_route *next;
-    struct net_route route; /* without its link */
+    struct net_route route; /* its `link` is not set yet */
     bool is_tunneled;
     const char *node;
 };
 
 /* It lives in an arena, and borrows nothing from the Nodes. */
 struct pod_routes {
-    struct val *own_ranges; /* a list; empty if they are outside the cluster's */
-    int mtu;                /* of pods and of the tunnel */
-    const char *error;      /* the first that the Nodes alone show; may be NULL */
+    struct val *own_ranges; /* the list of this Node's pod CIDRs; empty if outside the cluster's */
+    int mtu;                /* the MTU of the pods and of the tunnel */
+    const char *error;      /* the first fault that was found in the Node objects; may be NULL */
     /* Private. */
     const struct pod_network_config *config;
-    const char *const *only_within; /* ranges outside which no route is deleted; NULL: all */
-    struct ip tunnel_address;       /* of this end; of length 0 if no tunnel is possible */
-    bool is_external;               /* this Node has only an ExternalIP */
+    /* Routes are deleted only within these ranges. With NULL they may be deleted anywhere. */
+    const char *const *only_within;
+    /* The address of this host's end of the tunnel. Its length is 0 if no tunnel is possible. */
+    struct ip tunnel_address;
+    bool is_external; /* this Node has only an ExternalIP */
     struct mac tunnel_mac;
-    struct val *peers;              /* the keys are the addresses of the other ends */
-    struct pod_route *routes[2];    /* IPv4 comes first */
-    struct net_neighbor *neighbors; /* without their link; NULL if no tunnel is needed */
+    struct val *peers;           /* a map whose keys are the tunnel's remote addresses */
+    struct pod_route *routes[2]; /* the lists for IPv4 and for IPv6 */
+    /* The tunnel's neighbor entries, whose `link` is not set yet. NULL if no tunnel is needed. */
+    struct net_neighbor *neighbors;
 };
 
 bool pod_ranges_contain(const char *const *ranges, const struct ip *ip);
-/* These identify an entry, in the words of ip(8) and bridge(8). */
+/* Return a text that identifies a route or a neighbor entry, in the syntax of ip(8) and
+ * bridge(8). */
 const char *pod_route_text(struct arena *a, const struct net_route *route, bool is_tunneled);
 const char *pod_neighbor_text(struct arena *a, const struct net_neighbor *neighbor);
 
-/* `own` is one of `nodes`, and has a range. It reads the host's addresses, and changes nothing. */
+/* Plan the routes to the other Nodes. `own` is this host's Node, which is one of `nodes` and has a
+ * pod range. It reads the host's addresses, and changes nothing. */
 struct pod_routes pod_routes_plan(struct arena *a, const struct pod_network_config *config,
                                   const struct val *own, struct objects nodes);
-/* Make the kernel hold exactly these. `filter` is the table POD_TUNNEL_TABLE. Returns NULL, or the
- * first error. */
+/* Make the kernel hold exactly the planned routes and tunnel. `filter` is the table
+ * POD_TUNNEL_TABLE. Returns NULL, or the first error. */
 MUST_CHECK const char *pod_routes_apply(const struct pod_routes *plan, struct nft_table *filter,
                                         struct task *task, struct arena *a);
-/* The same for a network that is off. Routes outside the cluster's ranges stay: old releases of
- * keepalived give theirs the same protocol. */
+/* Remove the routes and the tunnel of a network that is off. Routes outside the cluster's ranges
+ * stay, because old releases of keepalived mark theirs with the same protocol number. */
 MUST_CHECK const char *pod_routes_withdraw(const struct pod_network_config *config,
                                            struct nft_table *filter, struct task *task,
                                            struct arena *a);

@@ -16,7 +16,7 @@
 struct port_owner {
     struct port_owner *next;
     const char *uid;
-    bool is_unknown;             /* its ports or addresses are, so it keeps what it has */
+    bool is_unknown;             /* its ports or addresses are not known yet, so its rules stay */
     const struct val *ports;     /* CRI's PortMappings */
     const struct val *addresses; /* as status.podIPs; none once its sandbox is to stop */
 };
@@ -35,10 +35,12 @@ struct port_rules {
     size_t n;
 };
 
-/* The rules that follow `before`. Unless `owners` has all pods, an absent one keeps its rules. */
+/* Compute the new rules from the pods in `owners` and the previous rules `before`. Unless `has_all`
+ * says that `owners` is complete, a pod that is missing there keeps its rules. */
 struct port_rules port_rules_plan(struct arena *a, struct port_rules before,
                                   const struct port_owner *owners, bool has_all);
-/* The content of an inet table; "" without any rule. It spares `reserved`, which may be NULL. */
+/* Returns the content of an nftables table of the family inet, or "" if there is no rule. The ports
+ * in `reserved`, which may be NULL, are not redirected. */
 const char *port_rules_table(struct arena *a, struct port_rules rules,
                              const struct reserved_ports *reserved);
 /* Why a port of the pod with this UID is not published at some address; NULL if all are. */
@@ -48,12 +50,15 @@ const char *port_rules_conflict(struct arena *a, struct port_rules rules, const 
 bool port_rule_serves_loopback(const struct port_rule *rule);
 bool port_rules_lead_to(struct port_rules rules, const struct ip *pod);
 
-/* Whether a flow bypasses the port's current pod, or leads to its former pod.
- * `is_local`: the address that it asked for is the host's. A port in `reserved` has no current pod. */
+/* Whether a tracked flow has to be deleted after the rules have changed. That is so if it still
+ * leads to the port's former pod, or if it is not TCP and bypasses the current pod. `is_local` says
+ * that the flow's original destination is an address of this host. A port in `reserved` has no
+ * current pod. */
 bool port_rules_end_flow(struct port_rules before, struct port_rules after, const struct flow *flow,
                          bool is_local, const struct reserved_ports *reserved);
 
-/* JSON, for the next process. Decoding leaves out what it cannot read. */
+/* Convert the rules to and from the JSON that is saved for the next process. Decoding leaves out
+ * what it cannot read. */
 const char *port_rules_encode(struct arena *a, struct port_rules rules);
 struct port_rules port_rules_decode(struct arena *a, struct slice text);
 

@@ -18,13 +18,13 @@ struct silent_flows {
     struct logger *log;
     struct periodic periodic;
     unsigned n_sweeps_left;
-    bool is_waiting; /* the next sweep has its time */
+    bool is_waiting; /* the task is sleeping until a planned sweep of the flows */
 };
 
 /* `nodes` has taints, podCIDRs and addresses, and is borrowed. It may be NULL. */
 void silent_flows_start(struct silent_flows *flows, struct task_pool *tasks, struct logger *log,
                         const struct follower *nodes);
-/* For each change of a Node. */
+/* Call it for each change of a Node. */
 void silent_flows_see(struct silent_flows *flows, const struct val *before,
                       const struct val *after);
 

@@ -13,11 +13,13 @@
 
 /* The Node's status.declaredFeatures. */
 struct val *pod_declared_features(struct arena *a);
-/* What the node must be able and allowed to do: system, sysctls, AppArmor, groups. */
+/* Check that the node can and may provide what the pod asks for: its operating system, sysctls,
+ * AppArmor and supplemental groups policy. */
 struct pod_verdict pod_check_support(struct arena *a, const struct pod_host *host,
                                      const struct val *pod);
-/* Shutdown, pressure, resources, affinity, ports and taints. A critical pod that only lacks
- * resources passes if ending *victims makes room. */
+/* Check the pod against a shutdown, node pressure, free resources, node affinity, host ports and
+ * taints. A critical pod that only lacks resources passes if evicting the pods in *victims makes
+ * room. */
 struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  const struct val *pod, struct objects others,
                                  struct objects *victims);

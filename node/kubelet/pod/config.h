@@ -29,14 +29,14 @@ struct container_inputs {
     int64_t attempt;
     const struct cri_image *image;
     const struct val *variables; /* see environment.h */
-    const char *target_id;       /* of the container whose processes it shares; may be NULL */
+    const char *target_id;       /* the container whose PID namespace it shares; may be NULL */
 };
 
 /* config.c */
 /* "name_namespace(uid)", as messages name a pod. */
 const char *pod_title(struct arena *a, const struct val *pod);
 const char *pod_log_directory(struct arena *a, const struct val *config, const struct val *pod);
-/* Changes with the container's name and image. */
+/* Returns the value for POD_CONTAINER_HASH. It depends on the container's name and image. */
 const char *pod_container_hash(struct arena *a, const struct val *container);
 /* CRI's PortMapping for each port of the containers and sidecars. */
 struct val *pod_port_mappings(struct arena *a, const struct val *pod);
@@ -65,7 +65,7 @@ MUST_CHECK const char *pod_check_non_root(struct arena *a, const struct val *pod
 /* The container's AppArmorProfile, or NULL. */
 const struct val *pod_apparmor_profile(struct arena *a, const struct val *pod,
                                        const struct val *container);
-/* The name with dots between its parts. */
+/* Returns a sysctl's name with dots as separators, if it was written with slashes. */
 const char *pod_sysctl_name(struct arena *a, const char *name);
 
 /* names.c */

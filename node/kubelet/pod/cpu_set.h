@@ -23,7 +23,7 @@ struct cpu_place {
 };
 
 struct cpu_topology {
-    struct cpu_place *cpus; /* by ID */
+    struct cpu_place *cpus; /* sorted by ID */
     size_t n;
 };
 
@@ -38,7 +38,7 @@ static inline void cpu_set_put(struct cpu_set *set, unsigned cpu)
 }
 
 MUST_CHECK bool cpu_set_parse(struct arena *a, const char *text, struct cpu_set *out);
-/* The empty set for a malformed text. */
+/* Like cpu_set_parse, but a malformed text gives the empty set. */
 struct cpu_set cpu_set_of(struct arena *a, const char *text);
 const char *cpu_set_text(struct arena *a, struct cpu_set set);
 int64_t cpu_set_count(struct cpu_set set);

@@ -9,7 +9,8 @@
 
 #include "controllers/frame/cache.h"
 
-/* Of all variables, and of a list of words. No Linux process can be started with more. */
+/* The limit on the size of all variables, and on that of an expanded command line. No Linux process
+ * can be started with more. */
 #define POD_EXPANSION_BYTES_MAX ((size_t)6 << 20)
 #define POD_EXPANSION_ERROR "the environment or the command is larger than 6 MiB"
 
@@ -34,7 +35,8 @@ struct val *pod_service_variables(struct arena *a, const struct val *pod, struct
 MUST_CHECK const char *pod_environment(struct arena *a, const struct val *pod,
                                        const struct val *container,
                                        const struct environment_inputs *in, struct val *variables);
-/* A new list with each $(NAME) replaced; NULL past the limit. */
+/* Returns a copy of `words` with each $(NAME) replaced, or NULL if it would exceed
+ * POD_EXPANSION_BYTES_MAX. */
 struct val *pod_expand_words(struct arena *a, const struct val *words, const struct val *variables);
 /* The subPath of a volumeMount, or its subPathExpr expanded. */
 MUST_CHECK const char *pod_sub_path(struct arena *a, const struct val *mount,

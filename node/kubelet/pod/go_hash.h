@@ -12,7 +12,8 @@
 
 /* A []byte with its type: "([]uint8)[1 2]". */
 void go_print_bytes(struct bytes *out, struct slice data);
-/* Maps and lists of strings without their type: "map[a:[x y]]". Go sorts the keys; here the caller. */
+/* Print maps and lists of strings without their type, as in "map[a:[x y]]". Go sorts the keys of a
+ * map, so the caller has to sort them first. */
 void go_print_tree(struct bytes *out, const struct val *tree);
 /* The hash of what was printed. It frees the text. */
 uint32_t go_hash_take(struct bytes *printed);

@@ -24,20 +24,23 @@ struct pod_host {
 
     const struct val *node;
     const struct val *allocatable;
-    const struct val *devices;       /* its keys are the resources of device plugins; may be NULL */
-    const struct val *device_health; /* of the stepped pod's containers, by name; may be NULL */
-    bool lacks_volumes;              /* one that this pod needs has never been ready */
+    const struct val *devices; /* its keys are the resources of device plugins; may be NULL */
+    /* The health of the devices of the pod that is being stepped, by container name. It may be
+     * NULL. */
+    const struct val *device_health;
+    bool lacks_volumes; /* a volume that this pod needs has never been ready */
     const char *const *ips;
     int64_t memory_bytes, swap_bytes;
     struct memory_policy memory_policy;
     bool cgroup_v2, swap_accounting, apparmor;
     bool memory_pressure, disk_pressure, pid_pressure, shutting_down;
-    const struct val *masked_paths; /* of this machine, beyond the usual ones; may be NULL */
+    /* Further paths that containers must not see on this machine; may be NULL. */
+    const struct val *masked_paths;
 
     const char *runtime_name;
     const char *network_error; /* "" when pods can get a network */
     bool strict_groups;        /* the runtime knows supplementalGroupsPolicy */
-    bool recursive_read_only;  /* the pod's runtime handler can make such mounts */
+    bool recursive_read_only;  /* the pod's runtime handler supports recursive read-only mounts */
 };
 
 #endif

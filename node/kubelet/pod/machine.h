@@ -23,17 +23,24 @@ enum pod_stage { POD_ACTIVE, POD_ENDING, POD_STOPPED, POD_RELEASED, POD_PURGED }
 
 enum pod_action_kind {
     /* Exclusive: only one of these runs at a time. */
-    POD_SIZE_CGROUP,     /* to the resources of `object` */
-    POD_SET_UP_VOLUMES,  /* only begins it: see pod_host.lacks_volumes */
-    POD_RUN_SANDBOX,     /* with its devices; `number` is the attempt */
-    POD_START_CONTAINER, /* pull, create unless `id` is set, start, postStart; `number` likewise */
+    /* Make or resize the pod's cgroup for the resources in `object`. */
+    POD_SIZE_CGROUP,
+    /* Begin to set up the volumes. pod_host.lacks_volumes tells when they are ready. */
+    POD_SET_UP_VOLUMES,
+    /* Allocate the pod's devices and start its sandbox. `number` is the attempt. */
+    POD_RUN_SANDBOX,
+    /* Pull the image, create the container unless `id` is set, start it and run its postStart hook.
+     * `number` is the attempt. */
+    POD_START_CONTAINER,
     POD_RESIZE_CONTAINER,
     POD_STOP_SANDBOX,
-    POD_REMOVE_CONTAINER, /* and its log, unless `number` is 1 */
+    POD_REMOVE_CONTAINER, /* also removes its log, unless `number` is 1 */
     POD_REMOVE_SANDBOX,
-    POD_RETURN_CLAIMS, /* before the phase is terminal, which frees them for other pods */
-    POD_RELEASE,       /* volumes and cgroup */
-    POD_PURGE,         /* the pod's directories */
+    /* Unprepare the pod's ResourceClaims. This comes before the phase is terminal, because that
+     * phase frees them for other pods. */
+    POD_RETURN_CLAIMS,
+    POD_RELEASE, /* remove the pod's volumes and its cgroup */
+    POD_PURGE,   /* remove the pod's directories */
     /* These run beside all others. */
     POD_PRE_STOP,       /* `object` is the hook, `number` its seconds */
     POD_STOP_CONTAINER, /* `number` is the seconds until the kill */
@@ -46,25 +53,29 @@ enum pod_probe_kind { POD_STARTUP_PROBE, POD_LIVENESS_PROBE, POD_READINESS_PROBE
 struct pod_action {
     struct pod_action *next;
     enum pod_action_kind kind;
-    const char *container; /* its name, or "" */
-    const char *id;        /* of the container or sandbox, or "" */
+    const char *container; /* the container's name, or "" */
+    const char *id;        /* the ID of the container or sandbox, or "" */
     int64_t number;
     const struct val *object;
-    const char *type, *reason, *message; /* of an event */
+    const char *type, *reason, *message; /* only for POD_EVENT */
 };
 
 struct pod_outcome {
     const char *error;  /* NULL: success */
-    const char *reason; /* of a failed start: "ErrImagePull" */
-    bool undecided;     /* the runtime was away, or a probe could not be made: no verdict */
+    const char *reason; /* why a start failed, such as "ErrImagePull" */
+    /* The action neither succeeded nor failed, because the runtime was unreachable or a probe could
+     * not be made. */
+    bool undecided;
 };
 
-/* Valid until the arena or the machine changes. */
+/* The result of one step. It is valid until the arena or the machine changes. */
 struct pod_plan {
     struct pod_action *actions;
     uint64_t wake_ms; /* step again by then; may be POD_NEVER */
     bool status_changed;
-    struct val *exits; /* NULL, or the new "terminated" states, each with its container's "type" */
+    /* The "terminated" states that this step has seen for the first time, each with the "type" of
+     * its container. It is NULL if there are none. */
+    struct val *exits;
 };
 
 /* Why the node refuses or ends a pod. */
@@ -76,23 +87,29 @@ struct pod_verdict {
 /* Callers only read the fields. The trees are owned, and any function below may replace them. */
 struct pod_machine {
     enum pod_stage stage;
-    struct val *pod; /* with the granted resources, and of its status only conditions and claims */
-    struct val *status;        /* at first that of the pod as it came; may then be NULL */
+    /* The Pod with the resources that the node has granted. Of its status it has only the
+     * conditions and the claims. */
+    struct val *pod;
+    /* The PodStatus to report. Before the first step it is the one that the pod came with, and may
+     * be NULL. */
+    struct val *status;
     struct cri_pod seen;       /* the last observation */
     bool halted;               /* pod_machine_halt has been called */
-    bool at_rest;              /* and the last step has found nothing left to stop */
+    bool at_rest;              /* it is halted, and the last step found nothing left to stop */
     struct pod_memory *memory; /* private */
 };
 
 void pod_machine_init(struct pod_machine *m, struct arena *a, const struct val *pod);
 void pod_machine_deinit(struct pod_machine *m);
 
-/* A newer version of the pod. Its resources count only after pod_machine_resize. */
+/* Give the machine a newer version of the pod. Changed resources take effect only after
+ * pod_machine_resize. */
 void pod_machine_want(struct pod_machine *m, struct arena *a, const struct val *pod);
 /* Grant the resources of `pod`, or report them as "Deferred" or "Infeasible". */
 void pod_machine_resize(struct pod_machine *m, struct arena *a, const struct val *pod,
                         struct pod_verdict objection);
-/* The items are borrowed until the next observation. */
+/* Give the machine the pod's sandboxes and containers as the runtime reports them. The items are
+ * borrowed until the next call. */
 void pod_machine_see(struct pod_machine *m, struct cri_pod seen);
 /* Set the volumes up again, and retry what has lacked an object or a plugin. */
 void pod_machine_refresh(struct pod_machine *m);

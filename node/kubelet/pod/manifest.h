@@ -9,17 +9,20 @@
 
 #include "api/kube/object/val.h"
 
-#define POD_MANIFEST_BYTES_MAX (10 << 20) /* of a file or an answer; over: it is not used */
-#define POD_MANIFEST_ITEMS_MAX 1000u      /* of a PodList; likewise */
+/* A manifest file or an answer of staticPodURL that is larger than this is not used. */
+#define POD_MANIFEST_BYTES_MAX (10 << 20)
+#define POD_MANIFEST_ITEMS_MAX 1000u /* a PodList with more items is not used */
 
 /* Set *pod to the defaulted and valid pod for this node. Returns NULL, or the error. */
 MUST_CHECK const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
                                          struct val **pod);
-/* The same for the answer of staticPodURL: a Pod, a PodList or no bytes. One bad pod spoils all. */
+/* Like pod_from_manifest, for the answer of staticPodURL, which is a Pod, a PodList or empty. If
+ * one pod is invalid, the whole answer is refused. */
 MUST_CHECK const char *pod_list_from_url(struct arena *a, struct slice text, const char *node,
                                          struct val **pods);
 void pod_set_static_uid(struct arena *a, struct val *pod, const char *uid);
-/* Whether some kubelet made this UID for a manifest, and whether this program did. */
+/* The first tells whether the UID has the form that any kubelet gives a static pod. The second
+ * tells whether this program made it, and not upstream's kubelet. */
 bool pod_uid_is_static(const char *uid);
 bool pod_uid_is_own(struct arena *a, const char *uid);
 /* Whether the UID can be the name of a directory and of a cgroup. */

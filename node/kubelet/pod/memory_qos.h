@@ -12,11 +12,13 @@
 /* Zeroed, it protects and throttles nothing. */
 struct memory_policy {
     bool reserves; /* requests are protected */
-    double factor; /* throttling begins this far from the request to the limit; 0: never */
+    /* memoryThrottlingFactor: throttling begins at request + factor * (limit - request). With 0
+     * nothing is throttled. */
+    double factor;
     int64_t page_bytes;
 };
 
-/* 0 is none. */
+/* The values for memory.min, memory.low and memory.high. 0 means that the bound is not set. */
 struct memory_bounds {
     int64_t min_bytes, low_bytes, high_bytes;
 };

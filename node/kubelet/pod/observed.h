@@ -13,29 +13,32 @@
 /* A sandbox is running while it is ready, and has exited otherwise. */
 enum cri_state { CRI_CREATED, CRI_RUNNING, CRI_EXITED, CRI_UNKNOWN };
 
-/* A sandbox, or one run of a container. Only a listing has the labels, and only a status has the
- * fields marked with S. */
+/* A sandbox, or one run of a container. `labels` is filled only by the runtime's list calls, and
+ * the fields marked "status only" only by its status calls. */
 struct cri_item {
     struct cri_item *next;
     const char *id, *name;
     enum cri_state state;
     int64_t attempt, created_ns;
-    int64_t pid; /* S: of its first process; 0: unknown */
+    int64_t pid; /* status only: the PID of its first process; 0: unknown */
     struct {
         const char *pod_uid, *pod_name, *pod_namespace, *cluster;
     } labels;
 
     /* Of a sandbox. */
     const char *uid, *namespace, *runtime_handler;
-    const char *const *ips; /* S: ends with NULL */
+    const char *const *ips; /* status only; ends with NULL */
 
     /* Of a container. */
     const char *sandbox_id, *image, *image_ref, *image_id;
-    const char *log_path, *hash; /* S; the hash is pod_container_hash at its creation */
-    int64_t started_us, finished_us, exit_code; /* S */
-    const char *reason, *message;               /* S; the kubelet appends the termination message */
-    const char *message_path;                   /* S: that message's file on the host */
-    bool has_user;                              /* S */
+    /* These two are status only. `hash` is the container's pod_container_hash at its creation. */
+    const char *log_path, *hash;
+    int64_t started_us, finished_us, exit_code; /* status only */
+    /* These two are status only. The kubelet appends the container's termination message to
+     * `message`. */
+    const char *reason, *message;
+    const char *message_path; /* status only: the termination message's file on the host */
+    bool has_user;            /* status only: `user` and `group` are known */
     int64_t user, group;
     const struct val *groups; /* supplementalGroups; may be NULL */
 };
@@ -72,7 +75,8 @@ static inline const char *cri_pod_key(struct arena *a, const struct cri_item *sa
     return str_printf(a, "%s/%s", sandbox->namespace, sandbox->name);
 }
 
-/* The first such item of a list, or NULL. */
+/* These three return the first item of a list that has the ID, has the name, or is running; else
+ * NULL. */
 static inline const struct cri_item *cri_with_id(const struct cri_item *item, const char *id)
 {
     while (item != NULL && !str_eq(item->id, id)) {

@@ -17,7 +17,7 @@ struct image_provider {
     const char **words;     /* the program's path and its arguments */
     const char **variables; /* NAME=VALUE, beyond the kubelet's own */
     const struct val *patterns;
-    uint64_t keep_ms; /* unless an answer names a time */
+    uint64_t keep_ms; /* how long an answer is cached, unless it names a duration itself */
 };
 
 /* For which images an answer holds, from the narrowest. */
@@ -36,10 +36,11 @@ bool image_provider_applies(struct arena *a, const struct image_provider *provid
                             const char *image);
 const char *image_provider_request(struct arena *a, const struct image_provider *provider,
                                    const char *image);
-/* The error never quotes the text, which may hold a password. */
+/* Parse a provider's output. The error never quotes the text, which may hold a password. */
 MUST_CHECK const char *image_provider_read(struct arena *a, const struct image_provider *provider,
                                            struct slice text, struct provider_answer *out);
-/* The same for all images that share an answer of this scope. */
+/* Returns the cache key for a provider's answer. It is equal for all images that share an answer of
+ * this scope. */
 const char *image_provider_key(struct arena *a, const struct image_provider *provider,
                                enum provider_scope scope, const char *image);
 

@@ -9,11 +9,13 @@
 
 #include "api/kube/object/val.h"
 
-/* Whether the node has to set the volume up. The runtime mounts an image. */
+/* Whether the kubelet has to set the volume up: a container uses it, and it is not an image volume,
+ * which the runtime mounts itself. */
 bool pod_needs_volume(const struct val *pod, const struct val *volume);
-/* The error if a container mounts a device, or takes a file system for one; else NULL. */
+/* Returns an error if a container has a block volume in volumeMounts, or a file system in
+ * volumeDevices; else NULL. */
 const char *pod_check_volume_mode(const struct val *pod, const struct val *volume, bool is_block);
-/* "" for a volume without a claim. */
+/* Returns the name of the volume's PersistentVolumeClaim, or "" if it has none. */
 const char *pod_volume_claim(struct arena *a, const struct val *pod, const struct val *volume);
 const char *pod_source_name(const struct val *source);
 /* The error if the source requires a key that its object lacks; else NULL. */

@@ -14,10 +14,12 @@
 
 #include "base/timestamp.h"
 
-#define RENEWAL_JITTER_US (300 * TIMESTAMP_SECOND)  /* after beginRefreshAt, at most */
-#define RENEWAL_OVERDUE_US (600 * TIMESTAMP_SECOND) /* after the planned time */
-#define RENEWAL_REST_MS 60000u                      /* after a certificate has come */
-#define RENEWAL_RETRY_MS 10000u                     /* after a request has failed or vanished */
+/* A renewal is planned for a random time up to this long after beginRefreshAt. */
+#define RENEWAL_JITTER_US (300 * TIMESTAMP_SECOND)
+/* A renewal counts as overdue this long after its planned time. */
+#define RENEWAL_OVERDUE_US (600 * TIMESTAMP_SECOND)
+#define RENEWAL_REST_MS 60000u  /* the least time from a new certificate to the next request */
+#define RENEWAL_RETRY_MS 10000u /* the pause after a request has failed or vanished */
 
 enum renewal_stage { RENEWAL_IDLE, RENEWAL_ASKED, RENEWAL_DENIED, RENEWAL_FAILED };
 
@@ -36,8 +38,10 @@ struct renewal_time {
 };
 
 struct renewal_step {
-    bool tells_overdue, tells_expired; /* each is set once for a certificate */
-    int64_t look_again_us;             /* INT64_MAX: only when the request changes */
+    /* These ask the caller to report that the renewal is overdue, or that the certificate has
+     * expired. Each is set only once for a certificate. */
+    bool tells_overdue, tells_expired;
+    int64_t look_again_us; /* when to review again; INT64_MAX: only when the request changes */
 };
 
 /* Whether to make a request now. Without a certificate the pod's own back-off sets the pace. */

@@ -18,7 +18,7 @@ int64_t cpu_quota_of(int64_t milli, int64_t period_us);
 const char *huge_page_size_name(struct arena *a, const char *resource);
 
 bool pod_is_static(const struct val *pod);
-/* Static, or of a system priority. */
+/* Whether the pod is static, or has a priority of at least POD_SYSTEM_PRIORITY. */
 bool pod_is_critical(const struct val *pod);
 /* The container of any kind with this name, in a pod and in a PodStatus; NULL when absent. */
 struct val *pod_container_named(const struct val *pod, const char *name);

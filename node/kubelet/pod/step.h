@@ -16,9 +16,12 @@
 #include "node/kubelet/pod/machine.h"
 #include "node/kubelet/pod/resources.h"
 
-#define RETRY_FIRST_MS UINT64_C(500) /* after a failed action; it doubles */
+/* The first pause after a failed action. It doubles with each failure. */
+#define RETRY_FIRST_MS UINT64_C(500)
 #define RETRY_MAX_MS 10000u
-#define BACK_OFF_FIRST_MS 10000u /* after a second crash or a failed pull; it doubles */
+/* The first pause after a container's second crash or a failed pull. It doubles with each
+ * failure. */
+#define BACK_OFF_FIRST_MS 10000u
 #define RESTARTING_ALL "RestartingAllContainers"
 
 struct retry {
@@ -35,15 +38,17 @@ struct probe_memory {
 
 /* One run of a container. All of it is forgotten when the next run appears. */
 struct run_memory {
-    uint64_t key; /* the hash of its ID */
+    uint64_t key; /* the hash of the container's ID */
     struct probe_memory probes[POD_N_PROBES];
     enum { STOP_NONE, STOP_IN_HOOK, STOP_DUE, STOP_SENT } stop;
     uint64_t kill_at_ms;
     struct retry stop_retry;
-    bool must_restart;      /* the node stopped it in order to replace it */
-    bool is_cut_short;      /* a halt stopped it, so the exit code 0 does not mean success */
+    bool must_restart; /* the node stopped it in order to replace it */
+    /* It was stopped for a reboot of the host, so the exit code 0 does not mean that it has
+     * finished its work. */
+    bool is_cut_short;
     uint64_t ended_ms;      /* when its end was noticed */
-    uint64_t restart_at_ms; /* set with `ended_ms` */
+    uint64_t restart_at_ms; /* when the back-off ends; set together with `ended_ms` */
     bool back_off_told;
 };
 
@@ -55,17 +60,19 @@ struct kept_verdict {
 /* What decides the cgroup of a container. */
 struct container_size {
     struct val *own;       /* its ResourceRequirements; may be NULL */
-    struct val *inherited; /* the same, with the pod's limits that it lacks */
+    struct val *inherited; /* the same, with the pod-level limits added where it has none */
 };
 
 struct container_memory {
     struct run_memory run;
-    uint64_t definition;  /* the hash of image and resources: a change ends all back-off */
+    /* A hash of the container's image and resources. When it changes, all back-off ends. */
+    uint64_t definition;
     uint64_t back_off_ms; /* the pause after the last crash */
     bool has_crashed;
-    struct container_size
-        applied; /* owned: of the newest run; `inherited` is NULL until it is known */
-    struct kept_verdict failure; /* of the last start */
+    /* The size that the newest run has, which is owned. Its `inherited` is NULL until the size is
+     * known. */
+    struct container_size applied;
+    struct kept_verdict failure; /* why the last start failed */
     struct retry start_retry;
 };
 
@@ -76,19 +83,21 @@ struct pod_memory {
 
     bool busy; /* an exclusive action is running */
     struct retry retries[POD_PURGE + 1];
-    size_t starting; /* 1 + the index of the container that is being started */
+    size_t starting; /* 1 + the index of the container that is being started; 0: none */
     int64_t starting_attempt;
 
-    bool cgroup_fresh, volumes_fresh; /* set when the action begins, cleared by a change */
+    /* These say that the pod's cgroup and volumes need no new action. Each is set when its action
+     * begins, and cleared by a change of the pod. */
+    bool cgroup_fresh, volumes_fresh;
     bool volumes_begun, claims_returned;
     bool network_error_told;
-    uint64_t stopped_sandbox; /* the hash of its ID */
+    uint64_t stopped_sandbox; /* the hash of the ID of the sandbox that was stopped last */
     bool restarting_all;
 
     /* A resize widens the pod's cgroup, changes the containers, and then narrows the cgroup. */
     enum { RESIZE_NONE, RESIZE_GRANTED, RESIZE_CONTAINERS, RESIZE_CGROUP } resize;
     struct val *widened;      /* owned: the pod with room for the old and the new size */
-    struct val *first_limits; /* owned: those of spec.resources when the machine began */
+    struct val *first_limits; /* owned: spec.resources.limits when the machine began */
     int64_t resize_generation;
     char *resize_error;             /* owned */
     struct container_size resizing; /* owned: what POD_RESIZE_CONTAINER is applying */
@@ -114,7 +123,7 @@ struct slot {
     struct val *status;                       /* the ContainerStatus of its newest run */
     const struct val *ended;                  /* that run's state.terminated, or NULL */
     bool running;
-    bool current; /* that run belongs to the usable sandbox */
+    bool current; /* that run is in the pod's present, usable sandbox */
     bool started, ready;
     struct pod_verdict waiting; /* why there is no new run yet */
 };
@@ -144,14 +153,15 @@ void step_keep_verdict(struct kept_verdict *owned, struct pod_verdict verdict);
 void step_keep_size(struct container_size *owned, struct container_size size);
 bool step_start_failed_with(const struct container_memory *c, const char *reason);
 void step_retry_later(struct retry *retry, uint64_t now_ms, uint64_t first_ms, uint64_t max_ms);
-/* Whether the time has come. If not, the machine will be woken then. */
+/* Whether `at_ms` has been reached. If not, it arranges for another step at that time. */
 bool step_is_due(struct step *s, uint64_t at_ms);
 /* The monotonic time `delay_ms` after a moment of the wall clock, but not before now. */
 uint64_t step_time_after(const struct step *s, int64_t wall_us, uint64_t delay_ms);
 /* Add an action. `c` may be NULL. */
 struct pod_action *step_act(struct step *s, enum pod_action_kind kind, const struct slot *c,
                             const char *id);
-/* The same for an exclusive action. Returns NULL when it has to wait. */
+/* Like step_act, for an action of which only one may run at a time. Returns NULL if it has to wait
+ * for another one, or for its retry time. */
 struct pod_action *step_try(struct step *s, enum pod_action_kind kind, const struct slot *c,
                             const char *id);
 void step_event(struct step *s, const struct slot *c, const char *type, const char *reason,
@@ -159,9 +169,10 @@ void step_event(struct step *s, const struct slot *c, const char *type, const ch
 
 /* slots.c */
 void step_read_slots(struct step *s);
-/* Whether a halt has stopped this run of the container, and it has then exited with 0. */
+/* Whether this run of the container was stopped for a reboot of the host, and then exited with
+ * 0. */
 bool step_is_interrupted(const struct slot *c, const struct cri_item *run);
-/* The state of a container that the runtime does not know. */
+/* Returns the ContainerState to report for a container that the runtime no longer knows. */
 struct val *step_lost_state(struct arena *a);
 
 /* Whether the newest run was made from another image than the spec names, and has to be replaced.
@@ -188,7 +199,8 @@ void step_run(struct step *s);
 
 /* stop.c */
 int64_t step_grace_s(const struct step *s);
-/* Begin to stop a container, or shorten its time. `why` may be NULL. */
+/* Begin to stop a container, or shorten the grace period of one that is stopping. `why` may be
+ * NULL. */
 void step_stop(struct step *s, struct slot *c, int64_t grace_s, const char *why);
 void step_advance_stops(struct step *s);
 /* Stop all containers and then the sandboxes. Returns true when that is done. */

@@ -16,8 +16,9 @@ struct id_range {
     int64_t first, n; /* n is 0: there is no range */
 };
 
-/* All that pods may have: what the texts of /etc/subuid and /etc/subgid give the user kubelet, or
- * else all IDs but the first `per_pod`. Returns NULL, or why that range is unusable. */
+/* Set *pool to the host IDs that pods may get. That is the range of the user kubelet in the texts
+ * of /etc/subuid and /etc/subgid, or else all IDs but the first `per_pod`. Returns NULL, or why
+ * that range is unusable. */
 MUST_CHECK const char *id_pool_of(struct arena *a, const char *subuid, const char *subgid,
                                   int64_t per_pod, struct id_range *pool);
 /* A range of the pool that overlaps none in `used`. The search begins at a place that the pod's UID
@@ -27,7 +28,8 @@ struct id_range id_range_choose(struct id_range pool, int64_t per_pod, const str
 
 struct id_range id_range_decode(struct arena *a, struct slice text);
 const char *id_range_encode(struct arena *a, struct id_range range);
-/* Map the namespace and the mounts of CRI's PodSandboxConfig or ContainerConfig. */
+/* Add the range as ID mappings to the user namespace and the mounts in CRI's PodSandboxConfig or
+ * ContainerConfig. */
 void id_range_apply(struct arena *a, struct id_range range, struct val *config);
 
 #endif

@@ -23,12 +23,13 @@ struct probe_verdict probe_perform(const struct probe_call *call);
 /* http_get.c */
 struct probe_http_answer {
     int status;
-    const char *error;      /* there was no answer */
-    bool lacks_tls;         /* because the server does not speak TLS */
+    const char *error;      /* set if no answer came */
+    bool lacks_tls;         /* no answer came because the server does not speak TLS */
     const char *body_error; /* the answer broke off after its head */
-    const char *body;       /* its beginning; set with `status` */
+    const char *body;       /* the beginning of the body; set whenever `status` is */
 };
-/* `get` takes the place of the request's own HTTPGetAction. */
+/* Send the HTTP request that `get` describes. It is used in place of the HTTPGetAction in
+ * call->request. */
 struct probe_http_answer probe_http_get(const struct probe_call *call, const struct val *get);
 
 #endif

@@ -12,19 +12,20 @@
 #include "api/kube/object/val.h"
 #include "api/task/task.h"
 
-#define PROBE_MESSAGE_BYTES_MAX 10240u /* as upstream's limit on a body; the rest is cut off */
+/* A longer message is cut off. Upstream has the same limit for a probe's body. */
+#define PROBE_MESSAGE_BYTES_MAX 10240u
 
 /* Callers rely on this order. */
 enum probe_result {
     PROBE_RESULT_SUCCESS = 1,
-    /* A success all the same. A probe has ended at a redirect, and the message is its body. Or a hook
-     * that names HTTPS has found a port without TLS. */
+    /* This counts as a success. Either a probe has ended at a redirect, and the message is its
+     * body, or a hook that names HTTPS has found a port without TLS. */
     PROBE_RESULT_WARNING,
     PROBE_RESULT_FAILURE,
     PROBE_RESULT_UNKNOWN, /* the answer broke off after its head */
-    /* The process cannot give these two. */
-    PROBE_RESULT_LOST,   /* it has had the request, so the pod may have been called */
-    PROBE_RESULT_UNSENT, /* it has not */
+    /* The kubelet itself sets these two, when the probing process gives no verdict. */
+    PROBE_RESULT_LOST,   /* the process got the request, so the pod may have been called */
+    PROBE_RESULT_UNSENT, /* the process never got the request */
 };
 
 struct probe_verdict {

@@ -12,7 +12,7 @@
 struct follower;
 struct pod_job;
 
-/* `until_ms` is by the loop's clock; 0 ends the wait. */
+/* Make new sandboxes wait until `until_ms` on the loop's clock. A call with 0 ends the wait. */
 void pods_hold_sandboxes(struct kubelet *k, uint64_t until_ms);
 void pod_job_await_dns(struct pod_job *job);
 /* All Services, with spec.clusterIP. May be NULL. */

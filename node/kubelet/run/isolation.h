@@ -17,19 +17,23 @@
 
 /* `netpol` is borrowed until the pool's tasks have returned. */
 void pods_isolate_by(struct kubelet *k, struct netpol *netpol);
-/* As list_pods of netpol.h. The trees are valid until the caller suspends. */
+/* List this node's pods outside the host's network, for netpol_config.list_pods. Returns false
+ * while they are not known. The trees are valid until the caller suspends. */
 bool pods_with_network(const struct kubelet *k, struct arena *a, struct objects *out);
 
-/* As netpol_stamp_lease if policies are enforced, and otherwise as netpol_unstamp_lease. */
+/* Note in the node's Lease how current its NetworkPolicy rules are (netpol_stamp_lease). If
+ * policies are not enforced, remove that note. */
 void pods_stamp_lease(const struct kubelet *k, struct arena *a, struct val *lease);
-/* How many unused addresses of a range no sandbox can get yet. */
+/* The number of unused pod addresses that no new sandbox can get yet, because other nodes may still
+ * take them for their former pods. Of two IP families, the larger count is returned. */
 size_t pods_count_kept_addresses(const struct kubelet *k);
 
 struct host_ports;
 
 /* `ports` is borrowed until the pool's tasks have returned. */
 void pods_publish_by(struct kubelet *k, struct host_ports *ports);
-/* Valid until the caller suspends. *has_all: no pod is missing, and only held ones are unknown. */
+/* List the pods for the rules of host ports. The list is valid until the caller suspends. *has_all
+ * is set if no pod is missing, and all are known except static pods with an unusable manifest. */
 struct port_owner *pods_port_owners(const struct kubelet *k, struct arena *a, bool *has_all);
 
 #endif

@@ -19,11 +19,13 @@ struct pod_job {
     struct task *task;
     struct arena *a; /* owned; the job lives in it */
     struct pod_action action;
-    struct val *pod;             /* with its addresses in the status; a probe has only a part */
+    /* A copy of the Pod, with its addresses in the status. For a probe, only a part of it is
+     * copied. */
+    struct val *pod;
     const struct val *container; /* may be NULL */
     struct cri_pod seen;
     bool canceled; /* the result is no longer needed: stop waiting for a pull, a plugin or a hook */
-    bool ends_pull; /* it is canceled, or its pull has stalled */
+    bool ends_pull; /* aborts an image pull; set when the job is canceled or the pull has stalled */
     struct pod_outcome outcome;
 };
 
@@ -32,7 +34,7 @@ void pod_job_start(struct pod_record *r, const struct pod_action *action);
 /* Cancel the jobs that the pod's stage, or the kubelet's end, has made needless. */
 void pod_jobs_cancel(struct pod_record *r);
 struct device_job pod_job_for_devices(struct pod_job *job);
-/* A request with one string. */
+/* Build a CRI request whose only field, at `path`, is the string `value`. */
 struct val *pod_job_request(struct pod_job *job, const char *path, const char *value);
 /* Call the runtime service. `timeout_s` is added to the usual time limit. */
 struct rpc_result pod_job_call(struct pod_job *job, const struct rpc_method *method,
@@ -60,9 +62,10 @@ MUST_CHECK const char *pod_job_release(struct pod_job *job);
 MUST_CHECK const char *pod_job_purge(struct pod_job *job);
 
 /* shims.c: both may wait a while for another pod. */
-/* Name a shim in a RunPodSandboxRequest. If that call fails, clear the record's `shim`. */
+/* Choose the containerd shim that the pod shares, and name it in a RunPodSandboxRequest. If that
+ * call then fails, the caller has to clear the record's `shim`. */
 void pod_job_enter_shim(struct pod_job *job, struct val *request);
-/* Before StopPodSandbox. */
+/* Give up the pod's place in its shared shim. Call it before StopPodSandbox. */
 void pod_job_leave_shim(struct pod_job *job);
 
 /* container.c */
@@ -72,8 +75,9 @@ MUST_CHECK const char *pod_job_stop_container(struct pod_job *job);
 MUST_CHECK const char *pod_job_remove_container(struct pod_job *job);
 
 /* addresses.c */
-/* Before a sandbox: suspend while every free address is still leased. After a success, call the
- * second function once the runtime has answered. */
+/* Call it before a sandbox is made. It suspends while other nodes may still take every free address
+ * for its former pod. After a success, call pod_job_end_reservation once the runtime has
+ * answered. */
 MUST_CHECK const char *pod_job_reserve_address(struct pod_job *job);
 void pod_job_end_reservation(struct pod_job *job);
 struct pod_wait;
@@ -89,10 +93,11 @@ struct pod_wait pod_job_begin_wait(const struct pod_job *job);
 bool pod_job_wait(struct pod_job *job, struct pod_wait *wait);
 /* Whether network policies apply to the pod. */
 bool pod_job_is_filtered(const struct pod_job *job);
-/* Suspend until the network policies that select the pod are in force, and its addresses are its
- * own. A failure sets the reason. */
+/* Suspend until the network policies that select the pod are in force, and no other pod has a lease
+ * on its addresses. A failure sets job->outcome.reason. */
 MUST_CHECK const char *pod_job_await_policies(struct pod_job *job);
-/* The same for its host ports, and for the end of those of its addresses' former owner. */
+/* Suspend until the kernel has the rules for the pod's host ports, and none that lead a former
+ * pod's ports to its addresses. A failure sets job->outcome.reason. */
 MUST_CHECK const char *pod_job_await_ports(struct pod_job *job);
 /* Withdraw the host ports of the job's sandbox, whose addresses are about to become free. */
 void pod_job_close_ports(struct pod_job *job);
@@ -100,7 +105,7 @@ void pod_job_close_ports(struct pod_job *job);
 /* users.c: these do nothing unless the pod has a user namespace. */
 /* Before a sandbox of that runtime handler: see that the pod has a range of IDs. */
 MUST_CHECK const char *pod_job_reserve_users(struct pod_job *job, const char *handler);
-/* Complete the configuration of a sandbox, or that of a container with its mounts. */
+/* Add the pod's ID mappings to the configuration of a sandbox, or of a container and its mounts. */
 MUST_CHECK const char *pod_job_map_users(struct pod_job *job, struct val *config);
 void pod_job_release_users(struct pod_job *job);
 
@@ -111,7 +116,7 @@ MUST_CHECK const char *pod_job_mounts(struct pod_job *job, const struct val *var
                                       struct val *request);
 
 /* pull.c */
-/* Set *image, after a pull if the policy asks for it. A failure sets the reason. */
+/* Set *image, after a pull if the policy asks for it. A failure sets job->outcome.reason. */
 MUST_CHECK const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
                                      const struct val *sandbox_config,
                                      const struct cri_image **image);
@@ -120,19 +125,22 @@ MUST_CHECK const char *pod_job_image(struct pod_job *job, const char *name, cons
 struct pull_credential {
     struct pull_credential *next;
     const struct val *auth; /* CRI's AuthConfig; NULL: an anonymous pull */
-    const char *secret_uid; /* "": it is the node's own */
+    const char *secret_uid; /* the UID of its pull secret; "" for the node's own credentials */
 };
-/* Those that apply to the image, in the order in which they are tried. The names of pull
- * secrets that are missing or malformed are appended to `unusable`. */
+/* Returns the credentials that apply to the image, in the order in which they are tried. The names
+ * of pull secrets that are missing or malformed are appended to `unusable`. */
 struct pull_credential *pod_job_credentials(struct pod_job *job, const char *name,
                                             struct val *unusable);
-/* Append those that only a pull needs: of credential providers, and of the user's Docker files. */
+/* Append the credentials that are looked up only when a pull is really needed: those of credential
+ * providers, and those in node_config.docker_files. */
 void pod_job_add_provided(struct pod_job *job, const char *name, struct pull_credential **list);
 /* Whether the pod may use an image that is on the node without asking its registry. */
 bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
                      const struct pull_credential *credentials);
-/* Before a pull with a Secret: keep what it brings from counting as preloaded. Sets *intent to a
- * file to remove once the pull has failed or is noted, unless an interrupted pull has left one. */
+/* Call it before a pull with a Secret. It records the pull in a file, so that after a crash the
+ * image is not taken for a preloaded one, which any pod may use. Sets *intent to that file, which
+ * the caller removes once the pull has failed or is noted. If an interrupted pull has left the
+ * file, *intent is not set. */
 MUST_CHECK const char *pod_job_note_intent(struct pod_job *job, const char *name,
                                            const char **intent);
 /* Remember that this credential, or none, has pulled the image. */
@@ -146,7 +154,7 @@ const char *pod_job_ask_provider(struct pod_job *job, const struct image_provide
 
 /* handlers.c */
 MUST_CHECK const char *pod_job_probe(struct pod_job *job);
-/* A timeout of 0 is none. */
+/* Run a lifecycle hook for the container `id`. A `timeout_s` of 0 means no limit. */
 MUST_CHECK const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *hook,
                                     int64_t timeout_s);
 MUST_CHECK const char *pod_job_pre_stop(struct pod_job *job);

@@ -20,10 +20,10 @@ struct pod_view {
     const char *mirror_uid;   /* "" unless it is a static pod with a mirror pod */
     bool active;              /* admitted, and containers run or may still run */
     bool stopped;             /* no container will run again */
-    bool released;            /* its volumes are gone too */
+    bool released;            /* it has stopped, and its volumes are removed */
     bool reported;            /* no status waits to be sent */
     bool ending;              /* deleted, evicted or finished */
-    bool at_rest;             /* pods_halt has nothing left to stop */
+    bool at_rest;             /* after pods_halt: nothing of the pod is left to stop */
     bool critical;            /* static, or of a system priority */
 };
 
@@ -34,9 +34,11 @@ struct pod_views {
 
 /* Why the node ends a pod. The pod becomes Failed. Texts are copied. */
 struct pod_eviction {
-    const char *reason; /* "Evicted", "Terminated"; NULL only hurries a pod that is ending */
+    /* The reason for the pod's status, such as "Evicted" or "Terminated". NULL only shortens the
+     * grace period of a pod that is ending anyway. */
+    const char *reason;
     const char *message;
-    int64_t grace_s; /* an upper bound for the pod's own period; negative: none */
+    int64_t grace_s; /* an upper bound for the pod's own grace period; negative: none */
     bool disruption; /* add the condition DisruptionTarget */
 };
 
@@ -53,11 +55,13 @@ bool pods_find(const struct kubelet *k, const char *namespace, const char *name,
 bool pods_find_uid(const struct kubelet *k, const char *uid, struct pod_view *out);
 /* A copy of the Pod with its newest status, and without kind and apiVersion. */
 struct val *pod_view_with_status(struct arena *a, const struct pod_view *view);
-/* It rises whenever a pod may have come, changed or gone. */
+/* Returns a counter that rises whenever a pod may have come, changed or gone. */
 uint64_t pods_count_changes(const struct kubelet *k);
-/* A static pod whose manifest is unusable since the start. It is not found, and has to stay. */
+/* Whether this is a static pod whose manifest has been unusable since the kubelet started.
+ * pods_find does not find such a pod, but its containers and files must be left as they are. */
 bool pods_is_held(const struct kubelet *k, const char *uid);
-/* Every source and the runtime have been read: only pods that are found or held have containers. */
+/* Whether every source of pods and the runtime have been read. From then on, a pod has containers
+ * only if pods_find_uid finds it or pods_is_held is true. */
 bool pods_are_known(const struct kubelet *k);
 /* False only if the pod is known to have stopped, or to be gone with its containers. */
 bool pods_may_run(const struct kubelet *k, const char *uid);
@@ -66,13 +70,15 @@ const char *pods_error(const struct kubelet *k, struct arena *a);
 
 /* Something that the pod uses has changed: refresh its volumes and retry what has failed. */
 void pods_wake(struct kubelet *k, const char *uid);
-/* One of its volumes has become ready. */
+/* Step the pod's state machine, because one of its volumes has become ready. */
 void pods_step(struct kubelet *k, const char *uid);
 /* New images have arrived: retry the failed starts of its containers without their back-off. */
 void pods_retry_starts(struct kubelet *k, const char *uid);
-/* Returns at once. The pod has stopped when it is no longer `active`. */
+/* Begin to end the pod as Failed, and return at once. The pod has stopped when it is no longer
+ * `active`. */
 void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *eviction);
-/* Returns at once. See pod_machine_halt. */
+/* Begin to stop the pod for a reboot without failing it, and return at once. See
+ * pod_machine_halt. */
 void pods_halt(struct kubelet *k, const char *uid, int64_t grace_s);
 /* Begin to remove the dead containers and the logs of a pod that is `released`. */
 void pods_discard(struct kubelet *k, const char *uid);

@@ -15,7 +15,7 @@ struct pod_record;
 
 void probe_counts_add(struct pod_record *r, struct arena *a, const char *container,
                       const char *type, const char *result);
-/* Append the samples of all pods, without the family's head. */
+/* Append the samples of all pods, without the metric's HELP and TYPE lines. */
 void probe_counts_render(const struct kubelet *k, struct arena *a, struct bytes *out);
 
 #endif

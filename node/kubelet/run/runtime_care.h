@@ -16,28 +16,35 @@ struct runtime_care {
     const char *(*prepare_sandbox)(struct runtime_care *care, struct task *task, struct arena *a);
     bool (*repair_sandbox)(struct runtime_care *care, struct task *task, struct arena *a,
                            const char *error);
-    /* Removes what a power cut has left torn, and would keep a sandbox from being stopped. */
+    /* Removes a sandbox's files that a power cut has left incomplete, and that would keep it from
+     * being stopped. */
     void (*tidy_sandbox)(struct arena *a, const char *id);
-    /* For a containerd that would wait for a silent registry forever. */
+    /* Tells whether a pull of this age has stopped making progress. It is needed for a containerd
+     * that would wait for a silent registry forever. */
     bool (*pull_has_stalled)(struct runtime_care *care, struct arena *a, uint64_t age_ms);
-    /* Shows the host's CNI plugins to a runtime that reads a folder of links. */
+    /* Links the host's CNI plugins into the folder in which the runtime looks for them. */
     const char *(*link_plugins)(struct arena *a);
 
     /* Set by the pod network. */
     const char *cni_folder;
     bool network_is_off;
-    bool keeps_leftovers; /* pods may use Pintle's file all the same */
+    bool keeps_leftovers; /* pods may use Pintle's CNI file although the network is off */
 };
 
-/* Before the first pod starts. Nothing is removed if either runtime has a pod that is refused. */
+/* Call it before the first pod starts. It checks that the pods in the runtime are this cluster's,
+ * and removes those of the runtime `other`. If either runtime has a foreign pod, it fails and
+ * removes nothing. */
 MUST_CHECK const char *runtime_care_take_over(struct kubelet *k, struct task *task, struct arena *a,
                                               const bool *stopping);
-/* "systemd" or "cgroupfs"; NULL when the runtime does not answer. */
+/* Returns the runtime's cgroup driver, "systemd" or "cgroupfs", or NULL when the runtime does not
+ * answer. */
 const char *runtime_care_cgroup_driver(struct kubelet *k, struct task *task, struct arena *a);
-/* Before RunPodSandbox. */
+/* Run the hook `prepare_sandbox`, if there is one. Call it before RunPodSandbox. */
 MUST_CHECK const char *runtime_care_prepare_sandbox(struct kubelet *k, struct task *task,
                                                     struct arena *a);
-/* After it has failed. true: call it again. A new cgroup driver starts the kubelet over. */
+/* Call it after RunPodSandbox has failed with `error`. Returns true if the cause was repaired, so
+ * that the call should be repeated. If the runtime has changed its cgroup driver, the kubelet is
+ * restarted. */
 bool runtime_care_repair_sandbox(struct kubelet *k, struct task *task, struct arena *a,
                                  const char *error);
 /* NULL, or why no pod may get a network. `reported` is the runtime's own reason, or NULL. */
@@ -46,7 +53,8 @@ const char *runtime_care_network_error(const struct kubelet *k, struct arena *a,
 /* Whether the pod's annotations ask for a bandwidth that Pintle's network would not enforce. */
 bool runtime_care_ignores_bandwidth(const struct kubelet *k, struct arena *a,
                                     const struct val *pod);
-/* NULL unless the runtime is known to lack image volumes, or their `sub_path` if it is not "". */
+/* Returns an error if the runtime is known to be too old for image volumes, or for their subPath if
+ * `sub_path` is not "". Otherwise it returns NULL. */
 const char *runtime_care_check_image_volumes(struct kubelet *k, struct task *task, struct arena *a,
                                              const char *sub_path);
 /* Whether the kubelet has to end stalled pulls, with the help of pull_has_stalled. */

@@ -14,10 +14,12 @@
 
 #include "base/text.h"
 
-#define LOG_HEAD_BYTES_MAX 96u /* before the text; over: the line is malformed */
-/* Docker splits at 16 KiB, and escaping can make that six times as long. Over: malformed. */
+/* A line whose "TIME STREAM TAG" is longer than this is malformed. */
+#define LOG_HEAD_BYTES_MAX 96u
+/* A longer JSON line is malformed. Docker splits the output at 16 KiB, and escaping can make that
+ * six times as long. */
 #define LOG_JSON_BYTES_MAX ((size_t)256 << 10)
-#define LOG_PIECE_BYTES 32768u /* read at once */
+#define LOG_PIECE_BYTES 32768u /* how much of a log is read at once */
 
 struct log_reader {
     bool timestamps;
@@ -27,14 +29,14 @@ struct log_reader {
     enum { LOG_IN_HEAD, LOG_IN_TEXT, LOG_IN_JSON, LOG_SKIPPING } place;
     char head[LOG_HEAD_BYTES_MAX + 1];
     size_t head_len, n_words;
-    bool partial; /* the line being copied, or else the last one */
+    bool partial; /* the text of the current line, or else of the last one, continues in the next */
     struct bytes json;
 };
 
 struct log_place {
     int fd; /* -1: there is no log */
     off_t at;
-    int next_fd; /* of the file that follows it, or -1 */
+    int next_fd; /* the newer log file to read after `fd`, or -1 */
 };
 
 void log_reader_deinit(struct log_reader *r);

@@ -27,17 +27,17 @@ enum page_row_kind {
 /* The end of the name gives type and unit: _total is a counter, _seconds_total is read as
  * nanoseconds, and _time_seconds as microseconds. A negative number has no sample. */
 struct page_family {
-    const char *name; /* neighbors in a table may share it */
+    const char *name; /* adjacent entries of a table may have the same name */
     enum page_row_kind kind;
-    size_t offset; /* of its int64_t */
+    size_t offset; /* where the value, an int64_t, is in the row's struct */
     const char *help;
-    const char *labels; /* after those of the row; may be NULL */
+    const char *labels; /* further labels, added after those of the row; may be NULL */
 };
 
 /* Set `visit`, and zero the rest. */
 struct metrics_page {
     struct node_visit *visit;
-    int64_t time_us; /* of the samples of rows; 0: they get no timestamp */
+    int64_t time_us; /* the timestamp of the rows' samples; 0: they get none */
     struct bytes text;
     struct page_row *rows[N_ROW_KINDS], *last_rows[N_ROW_KINDS];
     struct dict taken;
@@ -47,8 +47,8 @@ struct metrics_page {
 #define PAGE_LABELS(page, ...) page_labels(page, STRINGS(__VA_ARGS__))
 const char *page_labels(const struct metrics_page *p, const char *const *pairs);
 
-/* `numbers` is borrowed until page_add_families. Of rows with equal kind and labels the first counts:
- * two pods may share a claim, or a name for a moment. */
+/* `numbers` is borrowed until page_add_families. If several rows have the same kind and labels,
+ * only the first is kept: two pods may share a claim, or for a moment a name. */
 void page_add_row(struct metrics_page *p, enum page_row_kind kind, const char *labels,
                   const void *numbers);
 /* The table ends with {0}. */

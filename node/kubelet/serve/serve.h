@@ -9,8 +9,11 @@
 
 #include "node/kubelet/kubelet.h"
 
-#define NODE_REQUESTS_MAX 2048u /* at once, streams included; over: 429 */
-#define NODE_REVIEWS_MAX 64u    /* of each kind that wait for the API server; over: 429 */
+/* The most requests at once, including streams. Further ones get 429. */
+#define NODE_REQUESTS_MAX 2048u
+/* The most TokenReviews, and the most SubjectAccessReviews, that wait for the API server. A request
+ * that needs a further one gets 429. */
+#define NODE_REVIEWS_MAX 64u
 
 /* Each port also serves the paths of the later ones. Only the first asks for credentials. */
 enum node_port { NODE_PORT_SECURE, NODE_PORT_READ_ONLY, NODE_PORT_HEALTH, N_NODE_PORTS };
@@ -20,9 +23,9 @@ struct node_server; /* opaque */
 /* Errors: those of reading the client CA file. */
 MUST_CHECK enum err node_server_create(struct kubelet *k, struct node_server **out,
                                        struct err_ctx *ec);
-/* After every task has returned. */
+/* Call it after every task has returned. */
 void node_server_destroy(struct node_server **server);
-/* For a kubelet that has started. */
+/* Returns the HTTP handler for one of the ports. The kubelet has to be started first. */
 struct http_handler node_server_handler(struct node_server *server, enum node_port port);
 
 #endif

@@ -11,8 +11,9 @@
 
 #include "node/kubelet/volume/internal.h"
 
-#define TRUST_BUNDLES_BYTES_MAX ((size_t)16 << 20) /* that one source selects; over: an error */
-#define POD_KEYS_AT_ONCE 2u                        /* RSA keys being made; further pods wait */
+/* It is an error if the bundles that one source selects are larger than this in all. */
+#define TRUST_BUNDLES_BYTES_MAX ((size_t)16 << 20)
+#define POD_KEYS_AT_ONCE 2u /* the most RSA keys generated at once; further pods wait */
 
 /* trust_bundle.c: the distinct certificates of the bundles that `source` selects. */
 MUST_CHECK const char *volume_trust_bundle(struct volume_job *job, const struct val *source,
@@ -34,7 +35,8 @@ struct val *volume_certificate_states(const struct kubelet *k, struct arena *a);
 MUST_CHECK const char *volume_make_key(struct volume_job *job, const char *type, struct slice *key,
                                        struct slice *stub);
 
-/* trust_bundle.c: the error of a request, with the likely cause if the server is too old. */
+/* trust_bundle.c: returns the error text of a failed request. If the API server seems not to know
+ * the resource, the text adds which version is needed. */
 const char *volume_certificate_error(struct arena *a, struct api_reply reply);
 
 #endif

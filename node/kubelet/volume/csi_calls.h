@@ -19,10 +19,10 @@ enum csi_ability {
     CSI_MOUNT_GROUP = 6,
 };
 
-/* The reply of csi_get_capabilities, with one bit for each enum csi_ability. */
+/* Convert the reply of csi_get_capabilities to a mask with one bit for each enum csi_ability. */
 unsigned csi_abilities_of(const struct val *reply);
 
-/* The reply of csi_get_stats, which may be NULL. */
+/* Convert the reply of csi_get_stats, which may be NULL. */
 struct disk_stats csi_stats_of(const struct val *reply);
 
 /* Whether a call has failed, and the driver is no longer working on it. */

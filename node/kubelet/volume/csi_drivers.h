@@ -14,7 +14,7 @@
 /* A driver's details are its NodeGetInfoResponse, with csi_abilities_of as "abilities". */
 extern const struct plugin_kind csi_driver_kind;
 
-/* Ask the drivers that have that period for their limits, soon. */
+/* Soon ask the drivers whose CSIDriver sets CSI_REFRESH_PERIOD for their volume limits again. */
 void csi_drivers_refresh(struct kubelet *k);
 
 /* One call to a driver. Members of `fields` that the method lacks are left out. */

@@ -23,7 +23,8 @@
 #define VOLUME_CANCELED "the pod has ended, or the kubelet is stopping"
 #define VOLUME_RETRY_FIRST_MS 500u
 #define VOLUME_RETRY_MAX_MS 10000u
-#define VOLUME_REVISIT_US (60 * TIMESTAMP_SECOND) /* for expansion and for requiresRepublish */
+/* How often a mounted volume is set up again, for expansion and for requiresRepublish. */
+#define VOLUME_REVISIT_US (60 * TIMESTAMP_SECOND)
 
 /* Tasks that one other task may wait for. */
 struct volume_tasks {
@@ -37,31 +38,37 @@ struct pod_volumes {
     struct volume_state *states; /* owned */
     struct volume_tasks set_ups;
     bool is_closed;              /* nothing more is set up */
-    bool is_halting, has_halted; /* see node_volumes_halt */
+    bool is_halting, has_halted; /* the unmount for a reboot has begun, and has ended */
     char uid[];
 };
 
 struct node_volumes {
     struct kubelet *kubelet;
-    struct dict pods;           /* owned: struct pod_volumes by UID */
-    struct dict busy;           /* the disks that are being formatted */
-    struct dict locks;          /* owned: see volume_lock_acquire */
-    struct dict unpublished;    /* owned: directories whose note only keeps the volume attached */
-    struct dict untouched;      /* owned: directories for which no driver has done anything */
-    struct dict staged;         /* owned: staging paths that further pods can publish from */
-    struct val *in_use;         /* owned */
-    bool stopped;               /* failures from now on are caused by the shutdown */
-    bool lacks_noswap;          /* the kernel's tmpfs */
-    unsigned n_token_requests;  /* that await their answer */
-    unsigned token_round;       /* tokens of an earlier one are requested again */
-    bool drivers_are_published; /* in the CSINode */
-    struct task_semaphore slow_keys; /* see pod_key.c */
+    struct dict pods;  /* owned: struct pod_volumes by UID */
+    struct dict busy;  /* the disks that are being formatted */
+    struct dict locks; /* owned: see volume_lock_acquire */
+    /* `unpublished` owns the set of volume directories that were unmounted for a reboot. Their
+     * notes remain only to keep the volumes attached. */
+    struct dict unpublished;
+    /* `untouched` owns the set of volume directories for which no driver has done anything, so
+     * there is nothing to undo. */
+    struct dict untouched;
+    struct dict staged;        /* owned: staging paths that further pods can publish from */
+    struct val *in_use;        /* owned: the list for the Node's status.volumesInUse */
+    bool stopped;              /* failures from now on are caused by the shutdown */
+    bool lacks_noswap;         /* the kernel's tmpfs does not know the mount option noswap */
+    unsigned n_token_requests; /* TokenRequests that await their answer */
+    /* node_volumes_renew_tokens raises this number. Tokens that were issued under a lower one are
+     * requested again. */
+    unsigned token_round;
+    bool drivers_are_published;      /* the CSINode lists the registered drivers */
+    struct task_semaphore slow_keys; /* limits the generation of RSA keys to POD_KEYS_AT_ONCE */
     uint64_t publish_pause_ms;
     uint64_t refresh_at_ms; /* when to ask drivers for their limits again; 0: none wants that */
-    struct val *entries;    /* owned: the CSINode's drivers, as last described */
+    struct val *entries;    /* owned: the list of drivers that was last built for the CSINode */
 
-    LIST_HEAD(, volume_release) releases; /* that are under way */
-    struct loop_timer review_timer;       /* for those that take too long */
+    LIST_HEAD(, volume_release) releases; /* the unmounts that are under way */
+    struct loop_timer review_timer;       /* fires to report unmounts that take too long */
     struct node_problem problem;
 };
 
@@ -70,21 +77,23 @@ struct volume_job {
     struct task *task;
     struct arena *arena;
     const struct val *pod;
-    const struct val *volume; /* in the pod's spec */
+    const struct val *volume; /* the element of the pod's spec.volumes */
     const struct val *claim;  /* NULL unless the volume is a claim's */
-    const struct val *pv;     /* the claim's, or the translation of an in-tree volume; else NULL */
+    /* The claim's PersistentVolume, or an in-tree volume translated into one. Otherwise it is
+     * NULL. */
+    const struct val *pv;
     const struct val *source; /* the member of the volume or of pv.spec that names the kind */
     int64_t group;            /* fsGroup; negative: none */
     bool block;               /* a raw device is wanted */
     bool is_first;            /* this process has not completed the job before */
-    bool pod_runs;            /* its sandbox does */
-    const bool *is_canceled;  /* then no further step should begin */
+    bool pod_runs;            /* the pod's sandbox is running */
+    const bool *is_canceled;  /* once it is true, no further step should begin */
 
-    /* A kind may change these. */
+    /* The set-up function of a volume's kind may change these. */
     const char *path; /* at first ROOT/pods/UID/volumes/FOLDER/NAME */
     bool read_only;
     bool relabel;        /* SELinux labels can and may be written to its files */
-    bool waiting;        /* the error is one that is expected for a while */
+    bool waiting;        /* the error is an expected one that should end by itself */
     int64_t renew_at_us; /* when to run the job again; INT64_MAX: never */
     struct volume_state *state;
 };
@@ -102,23 +111,26 @@ struct volume_kind {
 };
 
 /* kinds.c */
-/* NULL for a folder that only upstream's kubelet makes. */
+/* Returns the kind whose volumes are in this folder of a pod, or NULL for a folder that only
+ * upstream's kubelet makes. */
 const struct volume_kind *volume_kind_in(const char *folder);
 volume_set_up_fn volume_set_up;
-/* Let containers have job->path. */
+/* Record that the volume is set up at job->path, so that containers can mount it. */
 void volume_mark_ready(const struct volume_job *job);
 
 /* volumes.c */
-/* Static pods and the runtime's labels have not been through the API server's validation. */
+/* Whether `name` is safe as one component of a path. It has to be checked, because static pods and
+ * the runtime's labels have not been through the API server's validation. */
 bool volume_is_file_name(const char *name);
 /* Let the volumes that have failed try again now. */
 void volumes_retry_all(struct kubelet *k);
 /* Cancel the setting up of a pod's volumes. A step that has begun goes on. */
 struct pod_volumes *volumes_close(struct kubelet *k, const char *uid);
-/* None of its tasks may be running. */
+/* Free the record of a pod's volumes. None of its tasks may be running. */
 void volumes_forget(struct pod_volumes *record);
-/* Wait until no other task works on `key`. A task takes a pod's UID before a volume's directory, and
- * that before a CSI volume's unique name. It fails once *give_up is set, or with NULL at shutdown. */
+/* Wait until no other task holds the lock `key`, and take it. To avoid deadlocks, a task takes
+ * locks in this order: a pod's UID, a volume's directory, a CSI volume's unique name. It returns
+ * false once *give_up is set or, if `give_up` is NULL, when the kubelet stops. */
 MUST_CHECK bool volume_lock_acquire(struct kubelet *k, struct task *task, const char *key,
                                     const bool *give_up);
 void volume_lock_release(struct kubelet *k, const char *key);
@@ -126,7 +138,7 @@ void volume_lock_release(struct kubelet *k, const char *key);
 /* release.c */
 void volume_releases_start(struct kubelet *k);
 void volume_tasks_leave(struct volume_tasks *tasks);
-/* As host_list. Sets *unreadable to the path if names may be missing. */
+/* Like host_list. If the directory exists and cannot be read, *unreadable is set to its path. */
 const struct val *volume_list(struct arena *a, const char *path, const char **unreadable);
 
 /* takeover.c: undo what upstream's kubelet holds for the pod with this directory. It blocks. */
@@ -141,8 +153,8 @@ const char *volume_mount_options(const struct volume_job *job, const char *optio
 MUST_CHECK const char *volume_share(struct volume_job *job);
 
 struct growth {
-    const char *error; /* NULL: the volume has the size */
-    bool final;        /* nothing is working on it any more */
+    const char *error; /* NULL if the volume now has the requested size */
+    bool final;        /* the attempt has ended, and is not going on in the background */
     bool infeasible;   /* this size will never work */
 };
 typedef struct growth volume_grow_fn(struct volume_job *job, const void *arg, int64_t bytes);
@@ -152,7 +164,8 @@ void volume_expand(struct volume_job *job, volume_grow_fn *grow, const void *arg
 
 /* disk.c: make a file system on a device that has no signature of any kind. */
 MUST_CHECK const char *disk_prepare(struct volume_job *job, const char *device);
-/* disk.c: its argument is the mounted device; NULL where there is no file system to grow. */
+/* disk.c: grow the file system on a device. `arg` is the path of the mounted device, or NULL if
+ * there is no file system to grow. */
 volume_grow_fn disk_grow;
 
 /* projection.c: the decoded entries of a ConfigMap or Secret. */
@@ -168,8 +181,8 @@ void volume_tokens_free(struct volume_token *tokens);
 typedef const char *volume_release_fn(struct kubelet *k, struct task *task, struct arena *a,
                                       const char *path);
 volume_release_fn csi_tear_down, csi_halt; /* csi.c */
-/* csi.c: write back its cached data. That does not call the driver, and so does not need the
- * volume's lock. */
+/* csi.c: write the cached data of the volume at `path` back to its storage. That does not call the
+ * driver, and so does not need the volume's lock. */
 void csi_sync(struct kubelet *k, struct task *task, struct arena *a, const char *path);
 
 #endif

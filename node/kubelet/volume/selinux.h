@@ -15,7 +15,9 @@ struct selinux_use {
     const struct val *pod, *pv;
     const char *volume;     /* its name in the pod */
     const char *file_label; /* from selinux_file_label */
-    bool any_access_mode;   /* the gate SELinuxMount; without it, only ReadWriteOncePod */
+    /* The gate SELinuxMount is on. Without it, only ReadWriteOncePod volumes get the mount
+     * option. */
+    bool any_access_mode;
 };
 
 /* The label that the host's policy gives the files of containers; "" if it names none. It reads

@@ -17,11 +17,12 @@ struct snapshot_file {
     const char *path;
     struct slice data;
     int64_t mode;
-    int64_t owner; /* negative: the kubelet */
+    int64_t owner; /* the file's user ID; negative: the kubelet's own */
 };
 
-/* Of equal paths the last counts. `group` is fsGroup, or negative. Files that are already there are
- * not written again. Returns NULL, or the error. */
+/* Replace the files in `directory` atomically. If several have the same path, the last counts.
+ * `group` is fsGroup, or negative. Files that are already there are not written again. Returns
+ * NULL, or the error. */
 MUST_CHECK const char *volume_snapshot_write(struct arena *a, const char *directory,
                                              const struct snapshot_file *files, int64_t group,
                                              int64_t now_us);

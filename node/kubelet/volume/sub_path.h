@@ -18,9 +18,11 @@ struct sub_path {
     const char *error; /* the result; NULL on success */
 };
 
-/* An O_PATH descriptor, or -1 with errno. Missing directories are made with the volume's mode. */
+/* Open `path` within the volume, and return an O_PATH descriptor, or -1 with errno set. Missing
+ * directories are made with the volume's mode. */
 int sub_path_open(struct arena *a, const char *volume, const char *path);
-/* `job` is a struct sub_path. */
+/* Bind-mount `path` of the volume at `target`. `job` is a struct sub_path, so that host_offload can
+ * run this. */
 void sub_path_bind(void *job);
 /* `job` is a struct sub_path. Make `path` in the volume, as a file or a directory like `target`. */
 void sub_path_make_mount_point(void *job);
