@@ -366,7 +366,8 @@ static void pack(struct archiver *a, const struct cutting *c, struct bytes *out)
     a->mark = summary.mark;
 }
 
-enum err archiver_next(struct archiver *a, uint64_t durable, struct bytes *out, struct err_ctx *ec)
+static enum err cut_frame(struct archiver *a, uint64_t durable, struct bytes *out,
+                          struct err_ctx *ec)
 {
     struct cutting c = {.next = a->cursor + !a->is_checking};
     enum err e = make_plan(a, durable, &c.plan);
@@ -395,4 +396,13 @@ enum err archiver_next(struct archiver *a, uint64_t durable, struct bytes *out, 
     return e == ERR_FOREIGN
                ? err_set(ec, e, "the store's entry %" PRIu64 " is not the archived one", a->cursor)
                : e;
+}
+
+enum err archiver_next(struct archiver *a, uint64_t durable, struct bytes *out, struct err_ctx *ec)
+{
+    /* The file in which the last read has ended may be gone, although a later one has the next
+     * entry. A failure forgets that position, so the second attempt looks for the entry. */
+    bool has_position = a->scan.cursor.offset != 0;
+    enum err e = cut_frame(a, durable, out, ec);
+    return e == ERR_NOT_FOUND && has_position ? cut_frame(a, durable, out, ec) : e;
 }

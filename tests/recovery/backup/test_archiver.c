@@ -361,6 +361,22 @@ static void fall_behind(struct world *w, uint64_t n, uint64_t pause_ms)
     }
 }
 
+static void a_dropped_file_behind_the_cursor_is_no_gap(void **state)
+{
+    (void)state;
+    struct world *w = world_create(1, 4000);
+    /* The cursor is at each entry in turn, and so also at the last one of each file. */
+    for (size_t i = 0; i < 200; i++) {
+        receive(w, 2);
+        write_log(w, 0);
+        release(w, true);
+        apply_to(w, w->applied + 1, 1);
+        archive(w, 1);
+    }
+    assert_int_equal(w->n.gaps, 0);
+    world_destroy(w);
+}
+
 static void entries_outlast_their_forgotten_points(void **state)
 {
     (void)state;
@@ -485,6 +501,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_frames_are_exactly_the_committed_entries),
+        cmocka_unit_test(a_dropped_file_behind_the_cursor_is_no_gap),
         cmocka_unit_test(entries_outlast_their_forgotten_points),
         cmocka_unit_test(a_large_backlog_is_cut_into_bounded_frames),
         cmocka_unit_test(a_resume_refuses_a_store_that_is_not_the_archived_one),
