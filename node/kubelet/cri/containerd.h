@@ -2,7 +2,7 @@
  *
  * What        The only place that compares its versions. docs/reference/kubernetes/runtime.md
  *             shows this table, with the features that need no such comparison.
- * Callers     run/runtime_care.c, and cluster/system.
+ * Callers     run/runtime_care.c, and cluster.
  * Thread      any.
  */
 #ifndef NODE_KUBELET_CRI_CONTAINERD_H

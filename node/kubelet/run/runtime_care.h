@@ -2,7 +2,7 @@
  *
  * What        It refuses another cluster's pods, empties a runtime that the host has moved from,
  *             and notices a new cgroup driver. The program around it may help with sandboxes.
- * Callers     kubelet.c, run/sandbox.c, run/inputs.c, run/pull.c, and cluster/system.
+ * Callers     kubelet.c, run/sandbox.c, run/inputs.c, run/pull.c, and cluster.
  * Thread      the loop's. A function that returns an error returns NULL on success.
  */
 #ifndef NODE_KUBELET_RUN_RUNTIME_CARE_H
