@@ -143,7 +143,7 @@ bool sync_has_room(struct sync *s);
 /* Like sync_has_room, before the creation of an object. A key that has created far more than its
  * goal needs also gets `false`, until the shared rate limit grants it a permit. */
 bool sync_may_create(struct sync *s);
-/* Like sync_may_create, for an object of which the goal needs only one, whatever its size. Only the
+/* Like sync_may_create, for an object of which even a large goal needs only one. Only the
  * first creation for a goal needs no permit. */
 bool sync_may_create_sole(struct sync *s);
 /* The name of a served resource that cannot be listed at present, or NULL. */

@@ -83,7 +83,7 @@ struct work {
      * later actions depend. */
     bool failed, blocked;
     bool was_cut;        /* the sync stopped early at its limit of memory or time */
-    bool was_let_create; /* sync_may_create has returned true in this sync */
+    bool was_let_create; /* sync_may_create or sync_may_create_sole has returned true */
     bool only_reports;   /* sync_may_report has returned true in this sync */
     int64_t began_us, waited_us, settle_by_us;
     TAILQ_ENTRY(work) link;      /* in manager.settling */

@@ -17,8 +17,10 @@
 #include "base/dict.h"
 #include "base/log.h"
 
-#define KMS_SEEDS_MAX 4096u   /* decrypted seeds in the cache; beyond that, the oldest is dropped */
-#define KMS_SEED_MS 86400000u /* a seed is cached so long; then the plugin must decrypt it again */
+#define KMS_SEEDS_MAX 4096u /* decrypted seeds in the cache; beyond that, the oldest is dropped */
+/* A loop drops a seed this long after it cached it. It then takes the seed from another loop, for
+ * the same time again, or else has the plugin decrypt it. The seed for writes does not expire. */
+#define KMS_SEED_MS 86400000u
 /* Writes fail once the plugin has not confirmed its key ID for this long. */
 #define KMS_WRITES_MS 180000u
 #define KMS_POLL_MS 60000u     /* the time between background calls of the plugin's Status */

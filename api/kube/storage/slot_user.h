@@ -28,7 +28,7 @@ struct slot_user_calls {
 /* Zero-initialise, and set `calls`. */
 struct slot_user {
     const struct slot_user_calls *calls;
-    bool has_worked; /* output: slots_pace has allowed the request to do some work */
+    bool has_worked; /* output: a call of slots_pace has returned, even if with a failure */
 
     /* Private. */
     struct task_observer observer;

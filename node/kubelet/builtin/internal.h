@@ -37,7 +37,9 @@ struct node_built_ins {
      * last reported in the Node's annotation. */
     size_t n_kept, n_reported;
     uint64_t n_sweeps_begun, n_sweeps_ended;
-    uint64_t counted_ms; /* the loop's time up to which the kept folders' clock has been advanced */
+    /* The loop's time up to which the kept folders have been aged (kept.h). A sweep adds one
+     * KEPT_STEP_MS once that much has passed. While no folder is kept, each sweep sets it to now. */
+    uint64_t counted_ms;
 };
 
 /* built_ins.c */
