@@ -32,11 +32,9 @@ static bool is_ip(const char *text)
     return ip_parse(slice_str(text), &(struct ip){0});
 }
 
-/* Not every command has every flag. */
 static bool is_given(const struct host *h, const struct flag_key *key)
 {
-    size_t i = 0;
-    return flags_find(&h->flags, key->name, &i) && h->flags.values[i].changed;
+    return host_given(h, key->name) != NULL;
 }
 
 static const char *given_address(struct host *h)

@@ -23,6 +23,7 @@
 static void finish(struct host *h)
 {
     const struct adopt_cluster *s = NULL;
+    /* etcd's kept files hold the cluster at etcd's version. */
     bool is_held = migrate_keeps_original(h->data_dir);
     if (is_held && !flag_yes(&h->flags, OPT_FORCE) && !host_service_has_process(h)) {
         host_start(h, ""); /* an interrupted command may have stopped it */
@@ -68,7 +69,7 @@ static bool is_active(struct host *h, const char *unit)
     return systemctl_run(h->arena, NULL, STRINGS("systemctl", "is-active", unit)) == NULL;
 }
 
-/* All steps behind the writing of the settings. Each may have been done before. */
+/* All steps that follow the writing of the settings. Each may have been done before. */
 static void complete(struct host *h, struct old_unit unit)
 {
     bool is_own_unit = str_eq(unit.name, HOST_UNIT);
@@ -87,7 +88,8 @@ static void complete(struct host *h, struct old_unit unit)
     if (switches) {
         adopt_switch(h, unit, true);
     }
-    if (h->on_failure != NULL && !is_own_unit) { /* it could be started up to the switch */
+    /* Somebody may have started the old unit again between its stop and the rename. */
+    if (h->on_failure != NULL && !is_own_unit) {
         adopt_stop_old_unit(h, unit);
     }
     host_start(h, "");
@@ -115,8 +117,7 @@ static int64_t choose_quota(struct host *h, const struct adopt_cluster *s, int64
             host_fail(
                 h,
                 "the store of %s has too little room in its quota, and could stop all writes once "
-                "no "
-                "etcd is left. First run there: sudo pintle up --quota-backend-bytes %" PRId64,
+                "no etcd is left. First run there: sudo pintle up --quota-backend-bytes %" PRId64,
                 m->url, adoption_quota(others_bytes, quota_needed_bytes(m->status->dbsize)));
         }
         quota_bytes = MAX(quota_bytes, others_bytes);

@@ -91,7 +91,8 @@ static void give_back(struct host *h)
     }
     systemctl_forget_failures(h->arena, NULL, HOST_UNIT);
     systemctl_forget_failures(h->arena, NULL, unit.name);
-    if (!str_eq(unit.name, HOST_UNIT)) { /* that one must first get its former settings back */
+    /* HOST_UNIT itself starts only once it has its former settings back. */
+    if (!str_eq(unit.name, HOST_UNIT)) {
         host_systemctl(h, STRINGS("systemctl", "start", "--no-block", unit.name));
     }
     adopt_remove_files(h, unit);

@@ -489,11 +489,9 @@ struct target ask_own_cluster(struct host *h)
 
 uint64_t ask_deadline_ms(const struct host *h)
 {
-    size_t i = 0;
-    uint64_t patience_ms = ASK_PATIENCE_MS;
-    if (flags_find(&h->flags, OPT_TIMEOUT->name, &i) && h->flags.values[i].changed) {
-        patience_ms = (uint64_t)MAX(h->flags.values[i].number, 0) / 1000000u;
-    }
+    const struct flag_value *timeout = host_given(h, OPT_TIMEOUT->name);
+    uint64_t patience_ms =
+        timeout != NULL ? (uint64_t)MAX(timeout->number, 0) / 1000000u : ASK_PATIENCE_MS;
     return clock_now_ms(clock_real()) + patience_ms;
 }
 

@@ -10,6 +10,7 @@
 
 #include "api/tls/issue.h"
 #include "api/tls/name.h"
+#include "api/tls/path.h"
 #include "api/tls/pki.h"
 #include "base/string_list.h"
 #include "tools/cli/text.h"
@@ -60,19 +61,11 @@ static const char *value_in(const struct host *h, const char *const *settings, c
     return str_or(setting_in(h->overrides, name), str_or(setting_in(settings, name), ""));
 }
 
-/* NULL if the flag was not given. `invite` has none of these flags. */
-static const struct flag_value *given(const struct host *h, const char *name)
-{
-    size_t i = 0;
-    return flags_find(&h->flags, name, &i) && h->flags.values[i].changed ? &h->flags.values[i]
-                                                                         : NULL;
-}
-
 bool certificates_are_given(struct host *h)
 {
     bool is_given = false;
     for (const struct flag *f = up_tls_flags; f->name != NULL; f++) {
-        is_given |= given(h, f->name) != NULL;
+        is_given |= host_given(h, f->name) != NULL;
     }
     return is_given;
 }
@@ -148,10 +141,10 @@ static const char *with_full_paths(struct host *h, const char *value)
 static void take_flags(struct host *h)
 {
     for (const struct flag *f = up_tls_flags; f->name != NULL; f++) {
-        if (given(h, f->name) == NULL) {
+        if (host_given(h, f->name) == NULL) {
             continue;
         }
-        const char *value = shared_flag_text(h->arena, f, given(h, f->name));
+        const char *value = shared_flag_text(h->arena, f, host_given(h, f->name));
         if (value[0] == '\0') {
             drop(h, f->name);
         } else {
@@ -168,7 +161,7 @@ static void refuse_switch(struct host *h, const char *const *before)
 {
     FLAG_KEYS_EACH (key, MUTUAL_TLS) {
         bool had = value_in(h, before, (*key)->name)[0] != '\0';
-        if (given(h, (*key)->name) != NULL && has(h, *key) != had) {
+        if (host_given(h, (*key)->name) != NULL && has(h, *key) != had) {
             host_fail(h,
                       "this cluster runs %s --%s, and a flag only changes the path of a file. To "
                       "turn TLS %s, change %s on each member in turn.",
@@ -219,7 +212,7 @@ void certificates_choose(struct host *h)
         return;
     }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_TLS_SAN, OPT_SHARED_TLS_SAN)) {
-        if (given(h, (*key)->name) != NULL) {
+        if (host_given(h, (*key)->name) != NULL) {
             host_fail(h,
                       "the certificates are yours, so have your CA add the names of --%s to them",
                       (*key)->name);
@@ -290,7 +283,7 @@ void certificates_check(struct host *h)
 {
     bool has_new_file = false;
     for (const struct flag *f = up_tls_flags; f->name != NULL; f++) {
-        has_new_file |= given(h, f->name) != NULL && has_changed(h, f->name);
+        has_new_file |= host_given(h, f->name) != NULL && has_changed(h, f->name);
     }
     bool has_moved = h->saved != NULL && (has_changed(h, OPT_ADVERTISE_CLIENT_URLS->name) ||
                                           has_changed(h, OPT_INITIAL_ADVERTISE_PEER_URLS->name));
@@ -312,8 +305,8 @@ void certificates_check(struct host *h)
     }
 }
 
-/* Fails unless a CA of `ca_file` vouches for the certificate in `file`. */
-static void verify(struct host *h, const char *file, int purpose, const char *ca_file)
+/* Fails unless a CA of `ca_file` vouches for the certificate in `file`, as in a handshake. */
+static void verify(struct host *h, const char *file, bool of_client, const char *ca_file)
 {
     struct slice pem = read_pem(h, file);
     X509_STORE *store = X509_STORE_new();
@@ -325,11 +318,9 @@ static void verify(struct host *h, const char *file, int purpose, const char *ca
     }
     const char *why = "a file cannot be read, or has no certificate";
     if (sk_X509_num(chain) > 0 && tls_pem_trust(store, read_pem(h, ca_file), &h->ec) == OK &&
-        X509_STORE_CTX_init(x, store, sk_X509_value(chain, 0), chain) == 1 &&
-        X509_STORE_CTX_set_purpose(x, purpose) == 1) {
-        X509_STORE_CTX_set_flags(x, X509_V_FLAG_PARTIAL_CHAIN);
-        why = X509_verify_cert(x) == 1 ? NULL
-                                       : X509_verify_cert_error_string(X509_STORE_CTX_get_error(x));
+        X509_STORE_CTX_init(x, store, sk_X509_value(chain, 0), chain) == 1) {
+        enum tls_flaw flaw = tls_path_find(x, of_client);
+        why = flaw == TLS_NO_FLAW ? NULL : X509_verify_cert_error_string(tls_flaw_code(flaw));
     }
     X509_STORE_CTX_free(x);
     sk_X509_pop_free(chain, X509_free);
@@ -361,12 +352,12 @@ const char *certificates_check_founder(struct host *h)
     }
     /* host_choose_admin falls back on the member's own certificate. */
     if (h->admin.user != NULL ||
-        (given(h, OPT_CERT->name) == NULL &&
+        (host_given(h, OPT_CERT->name) == NULL &&
          str_eq(str_or(admin->cert_file, ""), host_setting(h, OPT_CERT_FILE)))) {
         host_fail(h, "a new cluster needs an administrator's --cert and --key, and no --user");
     }
-    verify(h, admin->cert_file, X509_PURPOSE_SSL_CLIENT, host_setting(h, OPT_TRUSTED_CA_FILE));
-    verify(h, host_setting(h, OPT_CERT_FILE), X509_PURPOSE_SSL_SERVER, admin->ca_file);
+    verify(h, admin->cert_file, true, host_setting(h, OPT_TRUSTED_CA_FILE));
+    verify(h, host_setting(h, OPT_CERT_FILE), false, admin->ca_file);
     struct tls_pair pair;
     const char *why =
         tls_pair_init(&pair, read_pem(h, admin->cert_file), read_pem(h, admin->key_file));
@@ -417,17 +408,13 @@ bool certificates_are_automatic(struct host *h, bool is_peer)
            !has(h, is_peer ? OPT_PEER_CERT_FILE : OPT_CERT_FILE);
 }
 
-static const char *file_of(const struct host *h, const struct flag_key *key)
-{
-    return has(h, key) ? host_setting(h, key) : NULL;
-}
-
 struct client_tls certificates_for_peers(struct host *h)
 {
     return (struct client_tls){
-        .ca_file = file_of(h, OPT_PEER_TRUSTED_CA_FILE),
-        .cert_file = str_or(file_of(h, OPT_PEER_CLIENT_CERT_FILE), file_of(h, OPT_PEER_CERT_FILE)),
-        .key_file = str_or(file_of(h, OPT_PEER_CLIENT_KEY_FILE), file_of(h, OPT_PEER_KEY_FILE)),
+        .ca_file = host_file(h, OPT_PEER_TRUSTED_CA_FILE),
+        .cert_file =
+            str_or(host_file(h, OPT_PEER_CLIENT_CERT_FILE), host_file(h, OPT_PEER_CERT_FILE)),
+        .key_file = str_or(host_file(h, OPT_PEER_CLIENT_KEY_FILE), host_file(h, OPT_PEER_KEY_FILE)),
         .insecure_skip_verify = certificates_are_automatic(h, true)};
 }
 

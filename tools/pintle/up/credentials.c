@@ -34,11 +34,6 @@ struct admin host_given_admin(struct host *h)
     return admin;
 }
 
-static const char *file_in(const struct host *h, const struct flag_key *key)
-{
-    return host_setting(h, key)[0] != '\0' ? host_setting(h, key) : NULL;
-}
-
 /* A stored path that is one of the member's own files follows a flag that moves that file. */
 static const char *followed(const struct host *h, const char *path, const struct flag_key *key)
 {
@@ -66,12 +61,12 @@ void host_choose_admin(struct host *h)
     if (error != NULL) {
         host_fail(h, "%s", error);
     }
-    const struct admin own = {.tls = {.ca_file = file_in(h, OPT_TRUSTED_CA_FILE)}};
+    const struct admin own = {.tls = {.ca_file = host_file(h, OPT_TRUSTED_CA_FILE)}};
     h->admin = admin_merge(admin_merge(admin, h->admin), own);
     /* A port that asks for no certificate is shown none. The member's own may lack clientAuth. */
     if (h->admin.tls.cert_file == NULL && own.tls.ca_file != NULL) {
-        h->admin.tls.cert_file = file_in(h, OPT_CERT_FILE);
-        h->admin.tls.key_file = file_in(h, OPT_KEY_FILE);
+        h->admin.tls.cert_file = host_file(h, OPT_CERT_FILE);
+        h->admin.tls.key_file = host_file(h, OPT_KEY_FILE);
     }
     const char *detour = h->tls.detour;
     h->tls = h->admin.tls;

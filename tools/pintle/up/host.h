@@ -87,7 +87,7 @@ struct host {
     bool has_written;                   /* host_write_state has run */
     const char *undone;                 /* why the change was taken back; host_fail appends it */
     bool is_adopting;                   /* the command is `up --adopt` */
-    void (*on_failure)(struct host *h); /* host_fail calls it once, behind its message; or NULL */
+    void (*on_failure)(struct host *h); /* host_fail calls it once, after its message; or NULL */
 
     bool is_dry_run;
     const char *change; /* the first thing that the command has changed; NULL: nothing so far */
@@ -234,6 +234,10 @@ bool host_follow_copy(struct host *h, uint64_t *ask_at_ms, uint64_t *end_ms);
 
 /* The value that the server will get for this flag, after the operator's overrides, or "". */
 const char *host_setting(const struct host *h, const struct flag_key *key);
+/* The same for a flag that names a file, but NULL if it is empty. */
+const char *host_file(const struct host *h, const struct flag_key *key);
+/* The value of a flag on this command's line. NULL if it was not given, or the command lacks it. */
+const struct flag_value *host_given(const struct host *h, const char *name);
 /* Change one of h->settings. It fails for a value that the file cannot hold. */
 void host_set(struct host *h, const char *name, const char *value);
 /* The first URL of such a setting. */

@@ -44,6 +44,18 @@ const char *host_setting(const struct host *h, const struct flag_key *key)
                   str_or(setting_in(h->settings, key->name), ""));
 }
 
+const char *host_file(const struct host *h, const struct flag_key *key)
+{
+    return host_setting(h, key)[0] != '\0' ? host_setting(h, key) : NULL;
+}
+
+const struct flag_value *host_given(const struct host *h, const char *name)
+{
+    size_t i = 0;
+    return flags_find(&h->flags, name, &i) && h->flags.values[i].changed ? &h->flags.values[i]
+                                                                         : NULL;
+}
+
 const char *host_url(struct host *h, const struct flag_key *key)
 {
     const char *urls = host_setting(h, key);
