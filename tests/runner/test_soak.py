@@ -392,7 +392,8 @@ class Runs(unittest.TestCase):
         record, = self.root.glob("build/soak/mutants-*/record.json")
         self.assertIn(f" {record.parent}\n", self.said)
         subprocess.run([self.root / "bench/record", "--from", record.parent], check=True)
-        for text in (f"commit {json.loads(record.read_text())['commit']}, with the seed 7, on ",
+        # git shortens a commit to more than eight digits once a repository has enough objects.
+        for text in (f"commit {json.loads(record.read_text())['commit']:.8}, with the seed 7, on ",
                      "did not pass: fail", "| `tests/mutants/run` | 3 caught, 1 failed |\n\n",
                      "old release"):
             self.assertIn(text, self.page())
