@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests"))
 from fixtures import BINARY_DIR, cgroup, tied  # noqa: E402
 
+OBJECT_BYTES = 12_000  # the average put; four calls of five are puts
 RESTARTS = ["restart", "restart-kill", "restart-kubeadm"]
 # The scrub follows the defragmentation, so that no free pages can hide its effect on the file.
 JOBS = ["compaction", *RESTARTS, "backup", "join", "defragmentation", "scrub"]
@@ -64,13 +65,17 @@ class Housekeeping(unittest.TestCase):
         costs = self.costs("scrub")
         self.assertLess(costs["growth_bytes"], costs["file_bytes"] // 10)
 
-    def test_a_new_member_reads_and_writes_at_most_three_times_its_store(self):
+    def test_a_new_member_writes_its_store_once_and_reads_it_once(self):
         """The kernel's count of written bytes depends on the size of its folios, so this counts
-        the bytes in write calls. The store does not write through its mapping."""
+        the bytes in write calls. The store does not write through its mapping.
+
+        The member also logs, stores and compacts what the clients put meanwhile, at about three
+        bytes for each. That share grows with the time that the join takes on this machine."""
         costs = self.costs("join")
+        put_bytes = self.rows["join"]["calls"]["sent"] * 4 // 5 * OBJECT_BYTES
         self.assertGreater(costs["write_call_bytes"], costs["file_bytes"] * 3 // 4)
-        self.assertLessEqual(costs["read_bytes"] + costs["write_call_bytes"],
-                             3 * costs["file_bytes"])
+        self.assertLess(costs["read_bytes"] + costs["write_call_bytes"] - 4 * put_bytes,
+                        2.5 * costs["file_bytes"])
 
     def test_the_reads_of_a_backup_are_seen(self):
         """If the kernel counted no reads, the other limits would prove nothing."""
