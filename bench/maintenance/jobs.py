@@ -14,7 +14,7 @@ from store.servers import Failure
 
 from . import installed
 from .cluster import Cluster
-from .member import REVISION, Member
+from .member import REVISION, Member, Usage
 from .observation import Observation
 from .rows import Row
 from .settings import MIB
@@ -25,6 +25,8 @@ KUBEADM_FLAGS = ("--feature-gates=InitialCorruptCheck=true", "--snapshot-count=1
 TIMER = "2s"  # from a start to its scrub or its scheduled backup; the clients start meanwhile
 BEFORE_KILL_S = 0.3
 CATCH_UP_S = 0.2  # a new member has caught up when it is at most this far behind the leader
+# A member is at rest once it has used less CPU time, and moved fewer bytes, in that many seconds.
+REST_S, REST_CPU_S, REST_BYTES = 3, 0.1, MIB
 
 
 def let_pass(cluster: Cluster, seconds: float) -> None:
@@ -110,7 +112,7 @@ def join(cluster: Cluster, seen: Observation) -> None:
 
 
 def restart(cluster: Cluster, seen: Observation, kills: bool = False,
-            flags: Sequence[str] = ()) -> None:
+            flags: Sequence[str] = ()) -> Member:
     """Of several members, a follower restarts while the clients use the others. The clients of a
     single member have no server meanwhile, so they only load it until it goes down."""
     leader = cluster.leader()
@@ -136,6 +138,34 @@ def restart(cluster: Cluster, seen: Observation, kills: bool = False,
     seen.begin({"": [member], "the others": others}, compacts=False)
     cluster.launch(member, flags)
     cluster.await_service(member)
+    return member
+
+
+def await_rest(cluster: Cluster, member: Member) -> float:
+    """Returns the time at which the member began to rest."""
+    deadline = time.monotonic() + cluster.settings.job_seconds
+    while True:
+        began, before = time.monotonic(), member.usage() or Usage()
+        let_pass(cluster, REST_S)
+        after = member.usage() or Usage()
+        moved = (after.read_bytes + after.write_call_bytes
+                 - before.read_bytes - before.write_call_bytes)
+        if after.cpu_s - before.cpu_s < REST_CPU_S and moved < REST_BYTES:
+            return began
+        if time.monotonic() > deadline:
+            raise Failure(f"{member.home.name} does not come to rest")
+
+
+def restart_to_rest(cluster: Cluster, seen: Observation) -> None:
+    """It also counts what a start leaves to the background. Earlier work, such as a first backup,
+    ends beforehand."""
+    for member in cluster.members:
+        await_rest(cluster, member)
+    member = restart(cluster, seen)
+    assert seen.began is not None
+    seen.notes.append(f"it served after {time.monotonic() - seen.began:.1f} s")
+    seen.stop_clients()
+    seen.ended = await_rest(cluster, member)
 
 
 def scrub(cluster: Cluster, seen: Observation) -> None:
@@ -213,7 +243,7 @@ def restore(cluster: Cluster, seen: Observation) -> None:
 
 @dataclasses.dataclass(frozen=True)
 class Job:
-    run: Callable[[Cluster, Observation], None]
+    run: Callable[[Cluster, Observation], object]
     # How many further copies of the store it may put on the disk, by the number of members.
     copies: Callable[[int], int] = lambda members: 0
     # Flags that only Pintle has. The members restart with them, and stop after the job.
@@ -227,6 +257,7 @@ JOBS = {
     "restart": Job(restart),
     "restart-kill": Job(functools.partial(restart, kills=True)),
     "restart-kubeadm": Job(functools.partial(restart, flags=KUBEADM_FLAGS)),
+    "restart-rest": Job(restart_to_rest),
     "backup": Job(backup),
     "join": Job(join, copies=lambda members: 1),
     "defragmentation": Job(defragmentation, copies=lambda members: members),

@@ -67,6 +67,7 @@ class Observation:
         self.calls: Calls | None = None
         self.meters: dict[str, list[Meter]] = {}
         self.began: float | None = None
+        self.ended: float | None = None  # a job sets it if it ended before it returned
         self.first_device_bytes: int | None = None
         self.first_file_bytes = cluster.members[0].file_bytes()
         self.compactions = 0
@@ -150,7 +151,7 @@ class Observation:
             self.compactor.join()
 
     def end(self) -> list[Row]:
-        seconds = None if self.began is None else time.monotonic() - self.began
+        seconds = None if self.began is None else (self.ended or time.monotonic()) - self.began
         first, last = self.first_device_bytes, device_written_bytes(self.cluster.home)
         device_bytes = None if first is None or last is None else last - first
         self.is_over.set()

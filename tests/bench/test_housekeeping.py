@@ -96,12 +96,12 @@ class Compressed(unittest.TestCase):
 
 
 class Installed(unittest.TestCase):
-    def test_an_installed_member_is_compacted_and_restored(self):
+    def test_an_installed_member_is_compacted_restarted_and_restored(self):
         status, rows = run("--subject=installed", "--values=objects", "--data-mib=30",
-                           "--jobs=compaction,restore", "--update-mb-per-second=0.1",
+                           "--jobs=compaction,restart-rest,restore", "--update-mb-per-second=0.1",
                            "--warm-up-seconds=0.1")
-        self.assertEqual((status, rows["compaction"]["failure"], rows["restore"]["failure"]),
-                         (0, "", ""))
+        self.assertEqual((status, {row["failure"] for row in rows.values()}), (0, {""}))
+        self.assertIn("it served after", rows["restart-rest"]["notes"])
 
 
 if __name__ == "__main__":
