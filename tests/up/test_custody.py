@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import json
 import os
+import signal
 import ssl
 import subprocess
 import unittest
@@ -77,6 +78,18 @@ class Custody(Case):
         a.launch("recover", "--gone=b,c", "--apply").wait_ready()
         b.up("--join", a.invite(), "--discard", self.history(b))
         self.wait_faults(a, "keys-left", "Former hosts may have the keys of the CAs: c")
+
+    def test_the_old_cas_stay_while_a_stalled_member_may_have_their_clients(self):
+        first, *_, stalled, down = hosts = self.cluster("abcde")
+        for host in hosts:
+            flags = ["--new-cas"] if host is first else ["--cas-from", first.invite()]
+            host.stop()
+            host.up(*flags)
+        down.stop()
+        os.kill(stalled.process.pid, signal.SIGSTOP)
+        said = down.run("up", "--drop-old-cas", status=1)
+        stalled.kill()
+        self.assertIn(f"cannot ask {stalled.url} for its clients", said)
 
     def test_one_host_drops_the_old_cas_for_all(self):
         b, c, down = hosts = self.cluster("bcd")

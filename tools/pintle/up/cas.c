@@ -44,7 +44,9 @@ static void refuse_while_in_use(struct host *h, const char *const *urls)
         const char *address = str_printf(h->arena, "%s/metrics", *url);
         CURLcode code = metrics_page_get_once(&h->tls, address, "", METRICS_MS, &page);
         if (code != CURLE_OK) {
-            host_fail(h, "cannot ask %s for its clients: %s", *url, curl_easy_strerror(code));
+            host_fail(h,
+                      "cannot ask %s for its clients: %s. Repeat this, or add --cut-off-clients.",
+                      *url, curl_easy_strerror(code));
         }
         STRINGS_EACH (line, str_split(h->arena, str_take_bytes(h->arena, &page), '\n')) {
             struct slice user = slice_str(*line);
@@ -63,8 +65,8 @@ static void refuse_while_in_use(struct host *h, const char *const *urls)
 }
 
 /* The last step of replacing the CAs, which each member's keeper follows. It fails while another
- * member still refuses the new CAs. A member that does not answer is no obstacle, because it can
- * take the new CAs when it returns. */
+ * member still refuses the new CAs. A member that is down is no obstacle, because it can take the new
+ * CAs when it returns. One that is only slow may have clients, and so has to answer. */
 static void drop_old_cas(struct host *h)
 {
     struct authorities cas = h->cas;
@@ -80,15 +82,17 @@ static void drop_old_cas(struct host *h)
     }
     keys_drop_old(&cas);
     host_use_cas(h, cas);
-    for (const struct answer *m = ask_each(h, ask_urls_of(h, cluster.members)); m->url != NULL;
-         m++) {
+    const char *const *urls = ask_urls_of(h, cluster.members);
+    const bool *listens = ask_who_listens(h, urls);
+    for (const struct answer *m = ask_each(h, urls); m->url != NULL; m++, listens++) {
         if (m->is_refused) {
             host_fail(h,
                       "%s does not have the new CAs yet. Run there: ssh MEMBER sudo pintle invite "
                       "| sudo pintle up --cas-from -",
                       m->url);
         }
-        running = m->status != NULL ? string_list_with(h->arena, running, m->url) : running;
+        bool runs = *listens || m->status != NULL;
+        running = runs ? string_list_with(h->arena, running, m->url) : running;
     }
     if (str_in(str_or(old, ""), noted) && !flag_yes(&h->flags, OPT_CUT_OFF_CLIENTS)) {
         refuse_while_in_use(h, running);
