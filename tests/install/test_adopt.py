@@ -131,9 +131,14 @@ class OneMember(Case):
         self.refuses(host, "--user=root:wrong", "invalid user ID or password")
         self.refuses(host, credentials.replace("=root", "=app"), "(?i)permission|root")
         self.assertRegex(self.plan(host, credentials), "/var/lib/etcd/default")
+        host.sh("ln -s /bin/false /usr/local/bin/apt-mark")
+        self.refuses(host, credentials, "whether the package etcd-server is on hold")
+        host.sh("rm /usr/local/bin/apt-mark")
         workload = self.enterContext(Workload(self.cluster))
         for step in self.adopt, self.undo, self.adopt:
             step(host)
+            self.assertEqual(host.sh("apt-mark showhold"), "etcd-server\n" * (step == self.adopt))
+            host.sh("mkdir -p /var/lib/pintle-state/lost+found")
             workload.check()
             self.assert_no_change_for_clients()
             self.assert_closed()
@@ -187,6 +192,49 @@ class OneMember(Case):
                 self.refuses(host, credentials, reason)
             host.sh("kill -KILL $(pgrep --exact etcd)")
             host.wait("! pgrep --exact etcd")
+
+    def test_two_default_installations_do_not_take_each_others_backups(self):
+        """They have the same cluster id, because etcd derives it from the default settings."""
+        ids, backup = set(), None
+        for number in range(2):
+            with Debian() as self.cluster:
+                host, = self.cluster.start().hosts
+                ids.add(self.as_clients_see_it()["cluster"])
+                self.adopt(host)
+                host.wait("pintlectl role list | grep operator-")
+                if number == 0:
+                    host.sh("pintlectl snapshot save /root/backup.db")
+                    backup = (host.root / "root/backup.db").read_bytes()
+                    continue
+                (host.root / "root/backup.db").write_bytes(backup)
+                done = host.run("pintle restore /root/backup.db --apply")
+                self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+                self.assertRegex(done.stderr, "the backup is not of the cluster")
+        self.assertEqual(len(ids), 1)
+
+    def test_keys_of_the_v2_api_are_refused_before_etcd_stops(self):
+        cluster = Debian()
+        host, = self.start(cluster)
+        host.sh("echo ETCD_ENABLE_V2=true >>/etc/default/etcd; systemctl restart etcd")
+        host.wait("curl --fail --request PUT localhost:2379/v2/keys/old --data value=1")
+        self.refuses(host, cluster.credentials(host), "keys of the v2 API")
+
+    def test_an_export_that_exceeds_etcds_quota_is_refused_each_time(self):
+        cluster = Debian()
+        host, = self.start(cluster)
+        host.sh("echo ETCD_QUOTA_BACKEND_BYTES=4000000 >>/etc/default/etcd; systemctl restart etcd")
+        self.adopt(host)
+        host.sh("""pintle up --quota-backend-bytes 100000000
+            for n in 1 2 3 4 5; do head -c 750000 /dev/urandom | base64 | pintlectl put $n; done""")
+        for _ in range(2):
+            done = host.run(f"{ADOPT} --undo --apply")
+            self.assertRegex(done.stderr, "all writes would stop")
+            host.wait("pintlectl put still served")
+            self.assert_runs(host, "pintle")
+        host.sh(f"""echo ETCD_QUOTA_BACKEND_BYTES=100000000 >>/etc/default/etcd
+            {ADOPT} --undo --apply --quota-backend-bytes 100000000""")
+        self.assert_runs(host, "etcd")
+        self.assertEqual(cluster.ask("get", "1", "6")["count"], 5)
 
     def assert_closed(self):
         with self.assertRaisesRegex(Failure, "user name is empty"):
@@ -382,6 +430,45 @@ class Clusters(Case):
         self.assert_no_change_for_clients()
         self.finish()
         self.conclude(workload)
+
+    def test_commands_on_all_hosts_at_once_take_turns(self):
+        """Each etcd takes three seconds to stop, and writes down when that begins and ends."""
+        hosts = self.start(Company(3))
+        now = "date +%%s.%%N >>/srv/stop"
+        for host in hosts:
+            host.write(f"etc/systemd/system/{self.cluster.unit}.service.d/slow.conf",
+                       f"[Service]\nExecStop=+sh -c '{now}; sleep 3; {now}'\n")
+            host.sh("systemctl daemon-reload")
+        workload = self.enterContext(Workload(self.cluster))
+        results = etcd_hosts.at_once(lambda host: host.run(
+            f"{ADOPT} --apply {self.cluster.credentials(host)}"), hosts)
+        times = [float(at) for stop in sorted(host.run("cat /srv/stop").stdout for host in hosts)
+                 for at in stop.split()]
+        self.assertEqual(times, sorted(times))
+        for host, done in zip(hosts, results):
+            if done.returncode != 0:  # it has looked while another member was down
+                self.assertRegex(done.stderr, "no quorum meanwhile|has no leader")
+                self.adopt(host)
+            self.assert_runs(host, "pintle")
+        workload.check()
+        self.assert_no_change_for_clients()
+        self.assertEqual(len(self.cluster.ask("lease", "list")["leases"]), 1)  # the workload's
+
+    def test_a_stale_peer_url_is_not_kept_and_a_credential_of_systemd_is_refused(self):
+        host, = self.start(Company(1))
+        unit, credentials = self.cluster.unit, self.cluster.credentials(host)
+        host.sh(f"""cp /etc/etcd/etcd.yaml /root; mkdir /etc/systemd/system/{unit}.service.d
+            sed -i s,/etc/etcd/pki/peer.key,/run/credentials/{unit}.service/key, /etc/etcd/etcd.yaml
+            printf '[Service]\\nLoadCredential=key:/etc/etcd/pki/peer.key' \\
+                >/etc/systemd/system/{unit}.service.d/key.conf
+            sleep 1; systemctl daemon-reload; systemctl restart {unit}""")
+        self.refuses(host, credentials, "LoadCredential=")
+        host.sh(f"""rm /etc/systemd/system/{unit}.service.d/key.conf
+            sed /^initial-/s/2380/2390/ /root/etcd.yaml >/etc/etcd/etcd.yaml
+            sleep 1; systemctl daemon-reload; systemctl restart {unit}""")
+        self.adopt(host)
+        self.assertNotIn("2390", host.sh("cat /etc/pintle/member.env"))
+        self.assertEqual(self.as_clients_see_it(), self.before)
 
     def test_what_would_cost_the_quorum_or_rest_on_a_guess_is_refused(self):
         first, second, third = self.start(Company(3))

@@ -12,6 +12,7 @@
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
+#include "recovery/migrate/survivor.h"
 #include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/certificates.h"
@@ -42,7 +43,7 @@ static void finish(struct host *h)
         return;
     }
     if (s != NULL) {
-        adopt_prepare_stop(h);
+        (void)adopt_prepare_stop(h, s->cluster.members);
     }
     STRINGS_EACH (place, is_held ? STRINGS(".", LAYOUT_SNAP) : NULL) {
         const char *kept = str_printf(h->arena, "%s/%s/" LAYOUT_KEPT_ETCD, h->data_dir, *place);
@@ -81,7 +82,7 @@ static void complete(struct host *h, struct old_unit unit)
         bool is_repeated = h->change == NULL;
         host_change(h, "finish the interrupted adoption");
         if (is_repeated && switches && is_active(h, unit.name)) {
-            adopt_prepare_stop(h);
+            (void)adopt_prepare_stop(h, h->record.members);
         }
         h->on_failure = adopt_undo_after_failure;
     }
@@ -125,7 +126,9 @@ static int64_t choose_quota(struct host *h, const struct adopt_cluster *s, int64
     return quota_bytes;
 }
 
-/* A cluster that has been restored has another id, and keeps its name in a note. */
+/* A cluster that has been restored has another id, and keeps its name in a note. Before that note
+ * exists, the id is what all hosts agree on. A sole member needs no agreement, and its id would be a
+ * poor name, because all installations with etcd's default settings have the same one. */
 static const char *name_of(struct host *h, const struct target *cluster)
 {
     STRINGS_EACH (noted, notes_of(h->arena, cluster->roles, NOTE_CA)) {
@@ -134,7 +137,8 @@ static const char *name_of(struct host *h, const struct target *cluster)
             return *noted;
         }
     }
-    return str_printf(h->arena, KEYS_OPERATOR_PREFIX "%016" PRIx64, cluster->cluster_id);
+    return str_printf(h->arena, KEYS_OPERATOR_PREFIX "%016" PRIx64,
+                      cluster->members->next != NULL ? cluster->cluster_id : survivor_random_id());
 }
 
 /* Makes the old member's settings and user this host's, in memory only. */
@@ -242,6 +246,7 @@ static void adopt(struct host *h)
     const struct old_unit unit = {
         .name = old.unit,
         .is_etcd = host_has_etcds_data(h),
+        .holds_package = adopt_needs_hold(h),
         .quota_bytes = quota_of_flag(strtoll(str_or(setting_in(h->saved, quota), "0"), NULL, 0))};
     h->drop_in = adopt_drop_in(h, &old);
     host_check_settings(h);
@@ -251,13 +256,15 @@ static void adopt(struct host *h)
         quota_bytes =
             choose_quota(h, &s, quota_bytes, adopt_preflight(h, &old, s.cluster.url, quota_bytes));
     }
-    host_set(h, quota,
-             str_printf(h->arena, "%" PRId64, quota_bytes == INT64_MAX ? -1 : quota_bytes));
     print_plan(h, &s, unit, quota_bytes);
     if (!adopt_confirm(h, &s, unit.is_etcd ? "during the conversion" : "for one restart")) {
         return;
     }
-    adopt_prepare_stop(h);
+    /* Other hosts may have been adopted while this one waited for its turn. */
+    const struct adopt_cluster later = adopt_prepare_stop(h, s.cluster.members);
+    quota_bytes = unit.is_etcd ? choose_quota(h, &later, quota_bytes, 0) : quota_bytes;
+    host_set(h, quota,
+             str_printf(h->arena, "%" PRId64, quota_bytes == INT64_MAX ? -1 : quota_bytes));
     adopt_prepare_units(h, &old, unit);
     host_provide_directory(h, h->state_dir);
     h->cas = keys_of_operator(name_of(h, &s.cluster));
@@ -340,4 +347,5 @@ void up_adopt_run(struct host *h)
         revive_old_member(h, unit);
         adopt(h);
     }
+    adopt_end_turn(h);
 }

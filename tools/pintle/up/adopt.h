@@ -51,8 +51,11 @@ struct adopt_cluster adopt_survey(struct host *h);
 void adopt_check_quorum(struct host *h, const struct adopt_cluster *s);
 /* Ends the plan. Returns whether to carry it out. */
 bool adopt_confirm(struct host *h, const struct adopt_cluster *s, const char *how_long);
-/* Check the quorum again, since the plan may be minutes old, and hand the leadership over. */
-void adopt_prepare_stop(struct host *h);
+/* Wait until no other host is at this step. Then check the quorum again, since the plan may be
+ * minutes old, and hand the leadership over. Returns the new survey. */
+struct adopt_cluster adopt_prepare_stop(struct host *h, const struct known_member *members);
+/* Let the next host go on. It does nothing while this host's member is down. */
+void adopt_end_turn(struct host *h);
 /* The survey of a running member, or NULL. One that is down costs its cluster nothing more. */
 const struct adopt_cluster *adopt_survey_if_up(struct host *h);
 
@@ -86,6 +89,8 @@ int64_t adopt_preflight(struct host *h, const struct old_process *old, const cha
 const char *adopt_drop_in(struct host *h, const struct old_process *old);
 /* Whether a purge of ADOPT_PACKAGE would delete the data directory. */
 bool adopt_is_in_package(const struct host *h);
+/* Whether this adoption is the one to hold that package. An operator's own hold must outlast --undo. */
+bool adopt_needs_hold(struct host *h);
 /* The content of HOST_ADOPTED or HOST_ADOPTING. Its name is NULL if there is no such file. */
 struct old_unit adopt_read_unit(struct host *h, const char *path);
 /* Write the drop-ins and HOST_ADOPTING. The old member stays the one that a boot would start. */

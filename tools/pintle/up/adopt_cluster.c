@@ -1,7 +1,17 @@
 /* adopt_cluster.c - whether the cluster can spare this host's member for a moment; see adopt.h. */
+#include <poll.h>
+#include <sys/param.h>
+
+#include "base/clock.h"
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "tools/pintle/up/adopt.h"
+
+/* A host that is about to stop its member has the lease with this id. It has no key, so no revision
+ * or watch shows it. It must outlast the time from the check of the quorum to the stop. */
+#define TURN_LEASE_ID INT64_C(0x70696e746c65)
+#define TURN_S 60
+#define REVOKE_S 15 /* a revocation may take this long to arrive */
 
 struct adopt_cluster adopt_survey(struct host *h)
 {
@@ -62,7 +72,7 @@ bool adopt_confirm(struct host *h, const struct adopt_cluster *s, const char *ho
     if (s != NULL && s->cluster.n_voters < 3) {
         printf("  The cluster has fewer than three voters, so it is DOWN %s.\n", how_long);
     } else if (s != NULL) {
-        printf("  The other voters serve %s. Work on one host at a time.\n", how_long);
+        printf("  The other voters serve %s.\n", how_long);
     }
     if (!flag_yes(&h->flags, OPT_APPLY)) {
         printf("Nothing was changed. To carry this out, add --apply.\n");
@@ -72,8 +82,53 @@ bool adopt_confirm(struct host *h, const struct adopt_cluster *s, const char *ho
     return true;
 }
 
-void adopt_prepare_stop(struct host *h)
+/* A cluster with an alarm grants no lease, and its hosts must still be able to change. */
+static void await_turn(struct host *h)
 {
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    request.id = TURN_LEASE_ID;
+    request.ttl = TURN_S;
+    const char *url = host_url(h, OPT_ADVERTISE_CLIENT_URLS);
+    uint64_t end_ms = clock_now_ms(clock_real()) +
+                      (uint64_t)MAX(flag_number(&h->flags, OPT_TIMEOUT), 0) / 1000000u;
+    for (bool has_said = false;; (void)poll(NULL, 0, ASK_PAUSE_MS)) {
+        uint64_t now_ms = clock_now_ms(clock_real());
+        if (ask_call(h, url, "Lease/LeaseGrant", &request.base, NULL, NULL) == OK) {
+            h->revoke_before_ms = now_ms + (TURN_S - REVOKE_S) * UINT64_C(1000);
+            return;
+        }
+        if (str_ends(h->ec.text, "space exceeded") || str_ends(h->ec.text, "corrupt cluster")) {
+            printf("The cluster has an alarm, so run this command on only one host at a time.\n");
+            return;
+        }
+        if (now_ms >= end_ms) {
+            host_fail(h, "this host has not got its turn, so repeat this command: %s", h->ec.text);
+        }
+        if (!has_said && str_ends(h->ec.text, "already exists")) {
+            printf("Waiting for another host, or about a minute for an interrupted command.\n");
+            (void)fflush(stdout);
+            has_said = true;
+        }
+    }
+}
+
+void adopt_end_turn(struct host *h)
+{
+    Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    request.id = TURN_LEASE_ID;
+    /* Later, the lease may be another host's. After a failure here, it expires. */
+    if (clock_now_ms(clock_real()) < h->revoke_before_ms) {
+        h->revoke_before_ms = 0;
+        (void)!ask_call(h, host_url(h, OPT_ADVERTISE_CLIENT_URLS), "Lease/LeaseRevoke",
+                        &request.base, NULL, NULL);
+    }
+}
+
+struct adopt_cluster adopt_prepare_stop(struct host *h, const struct known_member *members)
+{
+    if (members != NULL && members->next != NULL) {
+        await_turn(h);
+    }
     const struct adopt_cluster s = adopt_survey(h);
     adopt_check_quorum(h, &s);
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
@@ -84,6 +139,7 @@ void adopt_prepare_stop(struct host *h)
         host_check(h,
                    err_wrap(&h->ec, e, "cannot hand the leadership over, so repeat this command"));
     }
+    return s;
 }
 
 const struct adopt_cluster *adopt_survey_if_up(struct host *h)

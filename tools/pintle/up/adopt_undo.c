@@ -139,7 +139,7 @@ void adopt_undo(struct host *h, struct old_unit unit, bool is_switched)
         unit.name, h->data_dir);
     if (adopt_confirm(h, s, "during the export")) {
         if (s != NULL) {
-            adopt_prepare_stop(h);
+            (void)adopt_prepare_stop(h, s->cluster.members);
         }
         give_back(h);
     }

@@ -205,11 +205,14 @@ bool adopt_is_in_package(const struct host *h)
            str_starts(str_printf(h->arena, "%s/", h->data_dir), "/var/lib/etcd/");
 }
 
-/* Whether this adoption is the one to hold the package. An operator's own hold must outlast --undo. */
-static bool needs_hold(struct host *h)
+bool adopt_needs_hold(struct host *h)
 {
     struct bytes held = {0};
-    bool is_free = adopt_is_in_package(h) && run_apt_mark(h, "showhold", &held) && held.len == 0;
+    if (adopt_is_in_package(h) && !run_apt_mark(h, "showhold", &held)) {
+        host_fail(h, "cannot tell whether the package " ADOPT_PACKAGE " is on hold: %s",
+                  h->ec.text);
+    }
+    bool is_free = adopt_is_in_package(h) && held.len == 0;
     bytes_deinit(&held);
     return is_free || adopt_read_unit(h, HOST_ADOPTING).holds_package;
 }
@@ -248,7 +251,6 @@ void adopt_prepare_units(struct host *h, const struct old_process *old, struct o
     env_file_add(&text, "UNIT", unit.name);
     bytes_printf(&text, "PROGRAM=%s\nQUOTA_BYTES=%" PRId64 "\n", unit.is_etcd ? "etcd" : "pintle",
                  unit.quota_bytes);
-    unit.holds_package = needs_hold(h);
     bytes_add_str(&text, unit.holds_package ? "HOLDS=" ADOPT_PACKAGE "\n" : "");
     put(h, HOST_ADOPTING, str_take_bytes(h->arena, &text), 0644);
     mark_package(h, unit, "hold");
@@ -307,7 +309,12 @@ void adopt_remove_files(struct host *h, struct old_unit unit)
         erase(h, *path);
     }
     STRINGS_EACH (name, file_list(a, h->state_dir, NULL)) {
-        erase(h, path_join(a, h->state_dir, *name));
+        const char *path = path_join(a, h->state_dir, *name);
+        struct stat found;
+        /* Pintle makes no folder there, so one such as lost+found is not ours to remove. */
+        if (lstat(path, &found) != 0 || !S_ISDIR(found.st_mode)) {
+            erase(h, path);
+        }
     }
     host_systemctl(h, STRINGS("systemctl", "daemon-reload"));
     host_systemctl(h, STRINGS("systemctl", "start", "--no-block", unit.name));

@@ -18,6 +18,7 @@
 #include "recovery/offsite/janitor.h"
 #include "tools/pintle/state/erase.h"
 #include "tools/pintle/state/keys.h"
+#include "tools/pintle/up/adopt.h"
 #include "tools/pintle/up/certificates.h"
 #include "tools/pintle/up/way.h"
 #include "wal/note.h"
@@ -39,6 +40,7 @@ _Noreturn void host_fail(struct host *h, const char *fmt, ...)
     if (on_failure != NULL) {
         on_failure(h);
     }
+    adopt_end_turn(h);
     host_resume(h);
     (void)host_report(h, text); /* the status says that it has failed */
     exit(1);

@@ -87,6 +87,7 @@ struct host {
     bool has_written;                   /* host_write_state has run */
     const char *undone;                 /* why the change was taken back; host_fail appends it */
     bool is_adopting;                   /* the command is `up --adopt` */
+    uint64_t revoke_before_ms;          /* until then, the adoptions' lease is this command's */
     void (*on_failure)(struct host *h); /* host_fail calls it once, after its message; or NULL */
 
     bool is_dry_run;
