@@ -17,7 +17,7 @@ from dev.dist.workspace import AMD64, ROOT, Architecture, Failure, Workspace, co
 
 STORE_PROGRAMS = {"pintle": "etcd", "pintlectl": "etcdctl", "pintleutl": "etcdutl"}
 MEGABYTES_MAX = {"pintle": 12, "pintle-kube": 72}
-GZIP_LEVEL = {"pintle": 9, "pintle-kube": 6}
+GZIP_LEVEL = {"pintle": 12, "pintle-kube": 6}  # of libdeflate, whose highest is 12
 
 
 def archive_path(space: Workspace, product: str, architecture: Architecture) -> Path:
@@ -126,7 +126,7 @@ def finish(space: Workspace, product: str, root: Sysroot, found: list[Component]
     plain, packed = tree.with_suffix(".tar"), tree.with_suffix(".tar.gz")
     with tarfile.open(plain, "w", format=tarfile.GNU_FORMAT) as archive:
         archive.add(tree, name, filter=normalized)
-    run("gzip", "--force", "--no-name", f"-{GZIP_LEVEL[product]}", plain)
+    run("libdeflate-gzip", "-f", f"-{GZIP_LEVEL[product]}", plain)
     megabytes = packed.stat().st_size / 1e6
     if megabytes >= MEGABYTES_MAX[product]:
         raise Failure(f"{packed} has {megabytes:.1f} MB, and the limit is {MEGABYTES_MAX[product]}")
