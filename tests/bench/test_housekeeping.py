@@ -19,8 +19,8 @@ RESTARTS = ["restart", "restart-kill", "restart-kubeadm"]
 JOBS = ["compaction", *RESTARTS, "backup", "join", "defragmentation", "scrub"]
 # During a pass of the scrub, the clients write more than a tenth of the file. The file then stays
 # small only if the pages that the frequent compactions free are used again.
-OPTIONS = ["--data-mib=300", "--memory-mib=128", "--update-mb-per-second=5",
-           "--compaction-seconds=1", "--scrub-bytes-per-second=40000000", "--warm-up-seconds=1"]
+OPTIONS = ["--data-mib=300", "--memory-mib=128", "--update-mb-per-second=2.5",
+           "--compaction-seconds=1", "--scrub-bytes-per-second=20000000", "--warm-up-seconds=1"]
 
 
 def run(*options):
